@@ -84,7 +84,7 @@ impl Hosts {
         let mut reached = Vec::new();
         let mut unreached = Vec::new();
         if hosts.is_empty() {
-            reached.push(visit(&format!("{store:?}"), store, limits, ttl, timeline)?);
+            reached.push(visit(&store.identity(), store, limits, ttl, timeline)?);
         }
         for (name, endpoint) in hosts {
             match visit(&name, &*endpoint, limits, ttl, timeline) {

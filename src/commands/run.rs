@@ -61,7 +61,11 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let console = setup.console;
     let due_at_start = setup.due.take();
     let started = clock::now();
-    console.info(&format_args!("asking {store:?} for \"{}\"", claim.key));
+    console.info(&format_args!(
+        "asking {} for \"{}\"",
+        store.identity(),
+        claim.key
+    ));
     let claimant = setup.claimant.clone();
     let events = &mut setup.events;
     let due = due_at_start.as_ref();

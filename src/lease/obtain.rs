@@ -157,7 +157,6 @@ pub(crate) fn obtain_through_outages(
     let (mut machine, first) = Acquisition::begin_late(wanted, rng, started, clock::now());
     let mut steps = vec![first];
     let mut wake_socket: Option<WakeSocket> = None;
-    let mut failing_since = None;
     let answer = 'attempt: loop {
         for step in steps {
             match step {
@@ -181,12 +180,8 @@ pub(crate) fn obtain_through_outages(
             .as_mut()
             .and_then(|turns| turns.end_if_idle(machine.is_pausing()));
         let show_at = observer.show(&machine);
-        failing_since = machine
-            .last_error()
-            .map(|_| failing_since.unwrap_or_else(clock::now));
-        if let Some((error, since)) = machine.last_error().zip(failing_since)
-            && machine.is_pausing()
-            && let Some(sig) = on_outage(error, clock::now() - since, events)
+        if let Some((error, length)) = machine.outage(clock::now())
+            && let Some(sig) = on_outage(error, length, events)
         {
             steps = machine.handle_all(vec![AcquireEvent::Signal(sig)], clock::now());
             continue;
@@ -212,10 +207,8 @@ pub(crate) fn obtain_through_outages(
             (None, Incoming::Signal(_) | Incoming::Readable) => None,
         };
         let mut batch = Vec::from_iter(incoming.into_iter().filter_map(event));
-        let is_pause_over = machine.is_pausing() && machine.wake_at() <= Some(clock::now());
-        if is_pause_over
-            && let [AcquireEvent::Timer] = batch[..]
-            && let (Some(turns), Some(due)) = (&mut turns, machine.due())
+        if let Some(turns) = &mut turns
+            && let Some(due) = machine.needs_turn_before(&batch, clock::now())
             && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
         {
             batch = vec![AcquireEvent::Signal(sig)];

@@ -27,10 +27,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(250);
 /// How long a turn covers a call that may log in, and then sleep in the key's queue.
 const LOGIN: Duration = Duration::from_secs(1);
 
-/// Processes share a turnstile if they use the same server or file. That is all that the debug text
-/// of a built-in endpoint names.
+/// Processes share a turnstile if they use the same server or file.
 pub(crate) fn turnstile_name(store: &dyn Endpoint) -> String {
-    let checksum = crc32fast::hash(format!("{store:?}").as_bytes());
+    let checksum = crc32fast::hash(store.identity().as_bytes());
     format!("{checksum:08x}")
 }
 
@@ -149,5 +148,40 @@ fn fetch(
         if happened.iter().any(|it| matches!(it, Incoming::Readable)) {
             return Ok(None);
         }
+    }
+}
+
+#[cfg(all(test, feature = "default"))]
+mod tests {
+    use super::*;
+    use crate::store::endpoint;
+
+    /// The marks of outages are named after the same text. Never change a sample.
+    #[test]
+    fn each_kind_of_store_keeps_its_identity() {
+        for (url, identity) in [
+            ("mysql://u:pw@db/ops", "mysql at db:3306"),
+            ("mariadb://u@a,b:7/ops", "mysql at a:3306, b:7"),
+            (
+                "mysql://u@localhost/ops?socket=/run/my.sock",
+                "mysql at the socket /run/my.sock",
+            ),
+            ("postgres://u:pw@db/ops", "postgres at db:5432"),
+            ("postgres://u@[::1]:7/ops", "postgres at [::1]:7"),
+            ("sqlite:/var/lib/locks.db", "sqlite at /var/lib/locks.db"),
+            ("sqlite:locks.db", "sqlite at locks.db"),
+            ("redis://pw@db", "redis at db:6379"),
+            ("redis://a,b,c", "redis at a:6379, b:6379, c:6379"),
+            ("etcd://a,b", "etcd at a:2379, b:2379"),
+            ("zookeeper://db", "ZooKeeper at db:2181"),
+        ] {
+            assert_eq!(endpoint(url, None).expect(url).identity(), identity);
+        }
+    }
+
+    #[test]
+    fn a_turnstile_keeps_its_name() {
+        let store = endpoint("mysql://u:pw@db/ops", None).expect("a URL");
+        assert_eq!(turnstile_name(&*store), "99318224");
     }
 }

@@ -55,6 +55,15 @@ pub trait Endpoint: Debug + Send + Sync {
     /// Returns a store that connects at its first call.
     fn open(&self, limits: Limits) -> Box<dyn Store>;
 
+    /// Returns the kind of store and its place, such as `mysql at db:3306`, without a login.
+    ///
+    /// Messages show it. A host's files and sockets are named after its checksum, and processes of
+    /// different versions have to find the same ones, so the text must not change.
+    #[doc(hidden)]
+    fn identity(&self) -> String {
+        format!("{self:?}")
+    }
+
     /// Returns an endpoint for each host that this one chooses from, with the host's
     /// name. Empty if there is no choice.
     fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {

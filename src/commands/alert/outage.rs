@@ -22,7 +22,7 @@ impl OutageMark {
     /// The mark is named after the `store`. If the settings are too broken to show one, it is named
     /// after what the line says about it, so a line that works again has to look for both.
     pub(super) fn of(receiver: &Receiver, store: Option<&dyn Endpoint>, sources: &Sources) -> Self {
-        let store = store.map(|store| format!("{store:?}"));
+        let store = store.map(Endpoint::identity);
         let mut paths = Vec::new();
         for subject in store.into_iter().chain([sources.choice_of_store()]) {
             // Several hosts may share a home directory.

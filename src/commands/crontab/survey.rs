@@ -179,7 +179,7 @@ fn examine(
     let mut store = settings.endpoint.open(trial::limits(settings));
     retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
     Ok(Findings {
-        store: format!("{:?}", settings.endpoint),
+        store: settings.endpoint.identity(),
         is_lock_file: settings.is_lock_file(),
         known: declare::stored_jobs(session, declarer)?,
         old_hosts: old_hosts(session)?,

@@ -98,7 +98,7 @@ impl Acquisition {
         self.retries.reset_count();
         let is_refused_login =
             matches!(error, StoreError::Denied(_)) && !error.is_failed_password_command();
-        let mut failures = self.contact.failed(error);
+        let mut failures = self.contact.failed(error, now);
         if is_refused_login {
             // Each attempt reads the password again, but the store spares the server a refused one.
             return self.pause(backoff::FAILURES_TO_A_SECOND, now);
@@ -109,6 +109,17 @@ impl Acquisition {
             failures = failures.saturating_add(backoff::FAILURES_TO_A_SECOND);
         }
         self.pause(failures, now)
+    }
+
+    /// Returns the latest error and how long the store has been failing, during the pause before a
+    /// retry. No call is in flight then, so the caller has time to tell somebody.
+    pub(crate) fn outage(&self, now: Tick) -> Option<(&StoreError, Duration)> {
+        if !self.is_pausing() {
+            return None;
+        }
+        let error = self.contact.last_error()?;
+        let since = self.contact.failing_since()?;
+        Some((error, now - since))
     }
 
     /// Returns whether an error is not worth another attempt.

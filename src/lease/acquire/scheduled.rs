@@ -2,7 +2,7 @@
 //! gives up.
 
 use super::parts::Pending;
-use super::{Acquisition, NextCall, Refusal, Step, WaitLimit, backoff};
+use super::{AcquireEvent, Acquisition, NextCall, Refusal, Step, WaitLimit, backoff};
 use crate::lease::call::Call;
 use crate::lock::{Grant, Holder, State};
 use crate::schedule::{CheckIn, CheckedIn, Due, Remarks, ScheduleState, SkipReason, Stage};
@@ -17,6 +17,14 @@ impl Acquisition {
     /// Returns what a scheduled job has to say if it runs nothing.
     pub(crate) fn remarks(&self) -> &Remarks {
         self.check_ins.remarks()
+    }
+
+    /// Returns the scheduled start if these events end its pause, so that it needs a turn at the
+    /// store before they are handled. A signal among them must not wait for that.
+    pub(crate) fn needs_turn_before(&self, events: &[AcquireEvent], now: Tick) -> Option<&Due> {
+        let is_pause_over = self.is_pausing() && self.wake_at().is_some_and(|end| end <= now);
+        let is_only_timer = matches!(events, [AcquireEvent::Timer]);
+        self.due().filter(|_| is_pause_over && is_only_timer)
     }
 
     /// Makes the first call, or the first after a pause.

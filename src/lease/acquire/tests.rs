@@ -2,6 +2,7 @@
 
 mod failures;
 mod grants;
+mod pauses;
 mod waiting;
 
 use super::*;

@@ -162,7 +162,7 @@ impl ServerEndpoint {
 
 impl fmt::Debug for ServerEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}", self.name, self.server)
+        f.write_str(&self.identity())
     }
 }
 
@@ -173,6 +173,10 @@ impl Endpoint for ServerEndpoint {
             ..self.server.clone()
         };
         (self.open)(server, limits)
+    }
+
+    fn identity(&self) -> String {
+        format!("{} at {}", self.name, self.server)
     }
 
     fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {

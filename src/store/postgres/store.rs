@@ -50,7 +50,7 @@ impl PostgresStore {
     }
 
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
-        self.state.rows_at_grant = None;
+        self.state.decision.forget_rows();
         let key = &request.key;
         let mut packet = Packet::default();
         let described =
@@ -483,7 +483,7 @@ impl SqlStore for PostgresStore {
         end: End,
         entry: Option<&Entry>,
     ) -> Result<Released> {
-        self.state.rows_at_grant = None;
+        self.state.decision.forget_rows();
         let mut entries = Vec::new();
         if self.has_history {
             let context = last.and_then(|last| last.context);

@@ -12,12 +12,15 @@
 //! | `server.rs` | the lock table on a server, and the meaning of answers |
 //! | `state_change.rs` | the conditional writes of a key's records |
 //! | `store.rs` | [`SqlStore`]: the schedules and the history of the stores with a server |
+//! | `state.rs` | what such a store remembers between calls |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
 
 mod columns;
 mod dialect;
 mod packet;
 mod server;
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+mod state;
 mod state_change;
 mod statements;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
@@ -33,5 +36,7 @@ pub(super) use server::{
     still_held, turn_to_trim, unless_rival_is_locked,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
-pub(super) use store::{LastRecords, SqlState, SqlStore};
+pub(super) use state::SqlState;
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+pub(super) use store::{LastRecords, SqlStore};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

@@ -2,18 +2,17 @@
 
 use std::collections::HashMap;
 use std::fmt::Debug;
-use std::mem;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::packet::{Exchange, Handle, Packet, SqlClient, StatementResult};
-use super::server::{KeyRows, LockTable, holders, read_as, read_row, turn_to_trim};
+use super::packet::{Handle, Packet, SqlClient, StatementResult};
+use super::server::{KeyRows, LockTable, read_as, read_row, turn_to_trim};
+use super::state::SqlState;
 use super::state_change::{StateChange, change_state};
 use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    End, Ending, Entry, Grant, Key, LEDGER_SLOTS, Now, Query, RETIRED_SLOTS, Released, Row, Skip,
-    Skips,
+    End, Entry, Grant, Key, LEDGER_SLOTS, Now, Query, RETIRED_SLOTS, Released, Skip, Skips,
 };
 use crate::records::{Ledger, Mark};
 use crate::schedule::{self, ScheduleState};
@@ -21,25 +20,6 @@ use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
-
-/// What a [`SqlStore`] remembers between calls.
-#[derive(Debug, Default)]
-pub(crate) struct SqlState {
-    pub(crate) retention: Retention,
-    /// The history entry of an expired predecessor, until it is recorded.
-    pub(crate) predecessor: Option<Entry>,
-    /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
-    is_scheduled: bool,
-    /// Whether the key's state has yet to be read after the last grant. That read decides whether
-    /// the job runs.
-    is_undecided: bool,
-    /// The key's rows as the grant has read them after its commit, which can serve as that read.
-    pub(crate) rows_at_grant: Option<KeyRows>,
-    /// Whether the release has yet to be tried together with the run's last records.
-    may_combine_release: bool,
-    /// The run whose context has been dealt with by its release.
-    context_kept_for: Option<Grant>,
-}
 
 /// What goes into the transaction of a release, so that the end of a run takes one commit.
 #[derive(Debug)]
@@ -68,30 +48,6 @@ impl LastRecords<'_> {
             End::Finished { .. } | End::Dropped => freeing,
         };
         packet.push(format!("{ending} AND {is_written}"))
-    }
-}
-
-impl SqlState {
-    /// Reads the key's `rows` after a grant, and the `expired` row that it has replaced. The
-    /// grant counts even if they cannot be read.
-    pub(crate) fn note_grant(
-        &mut self,
-        exchange: &Exchange,
-        rows: Handle,
-        expired: Option<Handle>,
-    ) {
-        self.is_undecided = true;
-        self.may_combine_release = true;
-        self.rows_at_grant = exchange
-            .get(rows)
-            .and_then(|rows| KeyRows::read(rows).ok()?);
-        let schedules = exchange
-            .get(rows)
-            .map(|result| read_as(result, Row::as_schedule));
-        self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
-        if let Some(row) = expired.and_then(|handle| holders(exchange.get(handle)?).ok()?.pop()) {
-            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
-        }
     }
 }
 
@@ -153,7 +109,7 @@ pub(in crate::store) trait SqlStore:
     /// Notes a released run in its key's schedule, unless [`Amendment::EndOfRun`] has done so.
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {
-        if self.state().is_scheduled || entry.every.is_some() {
+        if self.state().run.is_missing_from_schedule() || entry.every.is_some() {
             let rule = |rows: &mut _, now| schedule::note_unscheduled(rows, entry, now);
             change_state(self.client(), key, None, rule).ok();
         }
@@ -190,13 +146,13 @@ impl<S: SqlStore> Records for S {
         amendment: Amendment,
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
-        let is_deciding = amendment == Amendment::Decision && self.state().is_undecided;
-        let known = self.state().rows_at_grant.take().filter(|_| is_deciding);
+        let is_deciding = amendment == Amendment::Decision && self.state().decision.is_pending();
+        let known = self.state().decision.take_rows().filter(|_| is_deciding);
         let answer =
             self.for_state(is_deciding, |client| change_state(client, key, known, rule))?;
         match amendment {
-            Amendment::Decision => self.state().is_undecided = false,
-            Amendment::EndOfRun => self.state().is_scheduled = false,
+            Amendment::Decision => self.state().decision.made(),
+            Amendment::EndOfRun => self.state().run.recorded_in_schedule(),
         }
         Ok(vec![answer])
     }
@@ -209,7 +165,7 @@ impl<S: SqlStore> Records for S {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool> {
         // After a failure, separate steps get the success recorded even if the rest keeps failing.
-        if !mem::take(&mut self.state().may_combine_release) || !self.client().can_combine() {
+        if !self.state().run.take_combined_try() || !self.client().can_combine() {
             return Ok(false);
         }
         let grant = &entry.grant;
@@ -240,13 +196,18 @@ impl<S: SqlStore> Records for S {
             context: context.filter(|_| probed.is_some_and(S::has_context_columns)),
         };
         // The rule has recorded the run in the schedule, so the release must not.
-        let was_scheduled = mem::take(&mut self.state().is_scheduled);
+        let was_missing = self.state().run.is_missing_from_schedule();
+        self.state().run.recorded_in_schedule();
         let answer = self.release_after(Some(&last), grant, end, Some(entry));
         if let Ok(Released::Released) = answer {
-            self.state().context_kept_for = probed.map(|_| grant.clone());
+            self.state()
+                .run
+                .released_with_context_of(probed.map(|_| grant));
             return Ok(true);
         }
-        self.state().is_scheduled = was_scheduled;
+        if was_missing {
+            self.state().run.not_recorded_after_all();
+        }
         match answer {
             Ok(_) | Err(Transient(_) | Denied(_) | Schema(_)) => Ok(false),
             Err(error) => Err(error),
@@ -303,7 +264,7 @@ impl<S: SqlStore> History for S {
     }
 
     fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
-        let is_kept = self.state().context_kept_for.as_ref() == Some(grant);
+        let is_kept = self.state().run.has_kept_context_of(grant);
         if !is_kept && self.writes_history() && self.may_use_contexts()? {
             let update = S::Client::SQL.keep_context(grant, context);
             self.client().ask(update)?;

@@ -25,7 +25,7 @@ struct LockFile(PathBuf);
 
 impl fmt::Debug for LockFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "sqlite at {}", self.0.display())
+        f.write_str(&self.identity())
     }
 }
 
@@ -52,6 +52,10 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 impl Endpoint for LockFile {
     fn open(&self, limits: Limits) -> Box<dyn Store> {
         Box::new(SqliteStore::new(self.0.clone(), limits))
+    }
+
+    fn identity(&self) -> String {
+        format!("sqlite at {}", self.0.display())
     }
 
     fn offers(&self) -> Capabilities {

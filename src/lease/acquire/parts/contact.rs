@@ -14,6 +14,8 @@ pub(crate) struct Contact {
     /// The number of errors in a row.
     failures: u32,
     last_error: Option<StoreError>,
+    /// When the first of the errors since the last success arrived.
+    failing_since: Option<Tick>,
     /// When the store first refused a call, since the last success.
     refused_since: Option<Tick>,
     /// The sum of the pauses after errors.
@@ -30,6 +32,7 @@ impl Contact {
         self.has_responded = true;
         self.failures = 0;
         self.last_error = None;
+        self.failing_since = None;
         self.refused_since = None;
     }
 
@@ -44,10 +47,15 @@ impl Contact {
     }
 
     /// Notes an error that will be retried, and returns the number of errors in a row.
-    pub(crate) fn failed(&mut self, error: StoreError) -> u32 {
+    pub(crate) fn failed(&mut self, error: StoreError, now: Tick) -> u32 {
+        self.failing_since.get_or_insert(now);
         self.last_error = Some(error);
         self.failures = self.failures.saturating_add(1);
         self.failures
+    }
+
+    pub(crate) fn failing_since(&self) -> Option<Tick> {
+        self.failing_since
     }
 
     pub(crate) fn note_pause(&mut self, length: Duration) {

@@ -100,7 +100,7 @@ impl MysqlStore {
         request: &Request,
         exclusion: Option<WriterExclusion>,
     ) -> Result<Acquired> {
-        self.state.rows_at_grant = None;
+        self.state.decision.forget_rows();
         self.queue.ask_for(request);
         let (packet, handles) = self.attempt_packet(request, exclusion);
         // If this packet waited for a member to catch up, the member would execute it even after
@@ -223,7 +223,7 @@ impl MysqlStore {
         self.state.note_grant(&exchange, rows, expired);
         if self.client.lacks.group == Group::Member {
             // The member may have been behind when it read them.
-            self.state.rows_at_grant = None;
+            self.state.decision.forget_rows();
         }
         // An earlier holder with another number of slots may have had another row than this one.
         let expired_rivals = found

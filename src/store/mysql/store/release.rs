@@ -28,7 +28,7 @@ impl MysqlStore {
         if let Some(row_lock) = &mut self.row_lock {
             row_lock.release();
         }
-        self.state.rows_at_grant = None;
+        self.state.decision.forget_rows();
         let mut entries = Vec::new();
         if self.history == HistoryMode::On {
             let context = last.and_then(|last| last.context);

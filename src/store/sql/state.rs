@@ -1,0 +1,116 @@
+//! What a store on a SQL server remembers between calls.
+
+use std::mem;
+
+use super::packet::{Exchange, Handle};
+use super::server::{KeyRows, holders, read_as};
+use crate::lock::{Ending, Entry, Grant, Row};
+use crate::store::Retention;
+
+#[derive(Debug, Default)]
+pub(crate) struct SqlState {
+    pub(crate) retention: Retention,
+    /// The history entry of an expired predecessor, until it is recorded.
+    pub(crate) predecessor: Option<Entry>,
+    pub(crate) decision: DecidingRead,
+    pub(super) run: RunRecords,
+}
+
+impl SqlState {
+    /// Reads the key's `rows` after a grant, and the `expired` row that it has replaced. The
+    /// grant counts even if they cannot be read.
+    pub(crate) fn note_grant(
+        &mut self,
+        exchange: &Exchange,
+        rows: Handle,
+        expired: Option<Handle>,
+    ) {
+        let rows = exchange.get(rows);
+        self.decision
+            .await_with(rows.and_then(|rows| KeyRows::read(rows).ok()?));
+        let schedules = rows.map(|rows| read_as(rows, Row::as_schedule));
+        let may_have_schedule = !matches!(schedules, Some(Ok(none)) if none.is_empty());
+        self.run.begin(may_have_schedule);
+        if let Some(row) = expired.and_then(|handle| holders(exchange.get(handle)?).ok()?.pop()) {
+            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
+        }
+    }
+}
+
+/// The first read of a key's state after a grant, which decides whether the job runs.
+#[derive(Debug, Default)]
+pub(crate) struct DecidingRead {
+    is_pending: bool,
+    /// The key's rows as the grant has read them after its commit, which can serve as that read.
+    rows_at_grant: Option<KeyRows>,
+}
+
+impl DecidingRead {
+    fn await_with(&mut self, rows_at_grant: Option<KeyRows>) {
+        self.is_pending = true;
+        self.rows_at_grant = rows_at_grant;
+    }
+
+    pub(super) fn is_pending(&self) -> bool {
+        self.is_pending
+    }
+
+    /// Returns the rows of the grant, once: any later call may have changed them.
+    pub(super) fn take_rows(&mut self) -> Option<KeyRows> {
+        self.rows_at_grant.take()
+    }
+
+    /// Makes the decision read the rows again, because they may be out of date.
+    pub(crate) fn forget_rows(&mut self) {
+        self.rows_at_grant = None;
+    }
+
+    pub(super) fn made(&mut self) {
+        self.is_pending = false;
+    }
+}
+
+/// What has been written about the run of the last grant, so that nothing is written twice.
+#[derive(Debug, Default)]
+pub(super) struct RunRecords {
+    /// Whether the key has a schedule in which this run is not yet recorded.
+    is_missing_from_schedule: bool,
+    /// Whether the release has yet to be tried together with the run's last records.
+    may_combine_release: bool,
+    /// The run whose context has been dealt with by its release.
+    context_kept_for: Option<Grant>,
+}
+
+impl RunRecords {
+    fn begin(&mut self, may_have_schedule: bool) {
+        self.is_missing_from_schedule = may_have_schedule;
+        self.may_combine_release = true;
+    }
+
+    pub(super) fn is_missing_from_schedule(&self) -> bool {
+        self.is_missing_from_schedule
+    }
+
+    pub(super) fn recorded_in_schedule(&mut self) {
+        self.is_missing_from_schedule = false;
+    }
+
+    /// Notes that the transaction which was to record the run has not succeeded.
+    pub(super) fn not_recorded_after_all(&mut self) {
+        self.is_missing_from_schedule = true;
+    }
+
+    /// Returns whether the release may be tried together with the last records: once for each grant.
+    pub(super) fn take_combined_try(&mut self) -> bool {
+        mem::take(&mut self.may_combine_release)
+    }
+
+    /// Notes a combined release, and the run whose context it has dealt with, if any.
+    pub(super) fn released_with_context_of(&mut self, grant: Option<&Grant>) {
+        self.context_kept_for = grant.cloned();
+    }
+
+    pub(super) fn has_kept_context_of(&self, grant: &Grant) -> bool {
+        self.context_kept_for.as_ref() == Some(grant)
+    }
+}
