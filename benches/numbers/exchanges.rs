@@ -39,11 +39,11 @@ fn rows(
 ) {
     let (url, proxy) = store.proxy();
     let cost = |key: &str, options: &[&str]| {
-        let before = (proxy.turns(), commits());
+        let before = (proxy.round_trips(), commits());
         // A longer lease would also ask whether the server has room, if the job took 30 ms.
         let run = store.run(key).args(options).args(["--ttl", "9s", "true"]);
         run.env("DBLOCK_URL", &url).run().code(0).quiet();
-        let round_trips = u32::try_from(proxy.turns() - before.0).expect("a few");
+        let round_trips = u32::try_from(proxy.round_trips() - before.0).expect("a few");
         (
             round_trips,
             u32::try_from(commits() - before.1).expect("a few"),

@@ -21,7 +21,7 @@ pub(super) fn check_for_a_job() -> Result<(), ConfigError> {
     })
 }
 
-fn unfit_kernel(refused: kernel::Refused) -> ConfigError {
+fn unfit_kernel(refused: kernel::RefusedCall) -> ConfigError {
     let remedy = "use Linux 3.17 or newer, and allow the call if a sandbox filters it";
     ConfigError::Config(format!("{refused}; {remedy}"))
 }

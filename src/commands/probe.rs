@@ -36,10 +36,10 @@ pub(super) fn in_background<T: Send + 'static>(
 pub(super) struct BlockerProbe<'a> {
     settings: &'a Settings,
     turnstile: Turnstile,
-    phase: Phase,
+    phase: ProbePhase,
 }
 
-enum Phase {
+enum ProbePhase {
     Idle,
     Asking(Receiver<Vec<String>>),
     Done,
@@ -51,7 +51,7 @@ impl<'a> BlockerProbe<'a> {
         Self {
             settings,
             turnstile: Turnstile::new(&name),
-            phase: Phase::Idle,
+            phase: ProbePhase::Idle,
         }
     }
 
@@ -59,7 +59,7 @@ impl<'a> BlockerProbe<'a> {
     pub(super) fn advance(&mut self, asking_since: Option<Tick>, console: Console) -> Option<Tick> {
         let now = clock::now();
         match &self.phase {
-            Phase::Idle => {
+            ProbePhase::Idle => {
                 let since = asking_since?;
                 let endpoint = &self.settings.endpoint;
                 let overdue = endpoint.overdue_at(since, SUSPICIOUS);
@@ -72,11 +72,11 @@ impl<'a> BlockerProbe<'a> {
                 }
                 let store = endpoint.open(Limits::for_command(self.settings.connect_timeout));
                 match in_background(store, |store| store.blockers().unwrap_or_default()) {
-                    Ok(answer) => self.phase = Phase::Asking(answer),
+                    Ok(answer) => self.phase = ProbePhase::Asking(answer),
                     Err(_) => self.finish(),
                 }
             }
-            Phase::Asking(answer) => match answer.try_recv() {
+            ProbePhase::Asking(answer) => match answer.try_recv() {
                 Err(TryRecvError::Empty) => {}
                 blockers => {
                     for blocker in blockers.unwrap_or_default() {
@@ -85,13 +85,13 @@ impl<'a> BlockerProbe<'a> {
                     self.finish();
                 }
             },
-            Phase::Done => {}
+            ProbePhase::Done => {}
         }
-        matches!(self.phase, Phase::Asking(_)).then(|| now + POLL)
+        matches!(self.phase, ProbePhase::Asking(_)).then(|| now + POLL)
     }
 
     fn finish(&mut self) {
         self.turnstile.leave();
-        self.phase = Phase::Done;
+        self.phase = ProbePhase::Done;
     }
 }

@@ -28,7 +28,7 @@ mod write;
 pub(crate) use ask::answers::{Answers, Draft};
 pub(crate) use ask::changes::{ChangedLine, changed_lines};
 pub(crate) use ask::proposals::{Proposal, propose};
-pub(crate) use ask::twins::{KeyConflict, StoredJob, StoredJobs};
+pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
 pub(crate) use check::mistakes::check;
 pub(crate) use check::review::{missing_settings, review};
 pub(crate) use host::{CronHost, StoreSetting};

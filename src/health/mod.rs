@@ -26,4 +26,4 @@ pub(crate) use past::{Past, RUNS, Success};
 pub(crate) use rules::REMEMBERED;
 #[cfg(test)]
 pub(crate) use rules::tests;
-pub(crate) use trouble::{Gravity, Severity, Trouble};
+pub(crate) use trouble::{AlertSeverity, Gravity, Trouble};

@@ -42,7 +42,7 @@ pub(crate) enum Gravity {
 /// How urgently the receiver of `dblock alert` has to act. Scripts rely on these words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Severity {
+pub(crate) enum AlertSeverity {
     /// There is nothing to do.
     Info,
     /// The job runs, but somebody should have a look.
@@ -58,7 +58,7 @@ pub(super) enum Alerting {
     /// Only while the job is overdue, because one late renewal is not worth a message. Nor does
     /// it count as a change from other trouble: a job in trouble is late during each retry.
     IfOverdue,
-    /// Only if the mismatch is current or has recurred, and not for one start out of turn.
+    /// Only if the mismatch is current or has recurred, and not for one extra start.
     IfConfirmed,
     /// Once for each gap of missed due times, without reminders and without a recovery.
     OncePerGap,
@@ -71,7 +71,7 @@ pub(crate) struct Policy {
     name: &'static str,
     pub gravity: Gravity,
     pub(super) alerting: Alerting,
-    pub(super) severity: Severity,
+    pub(super) severity: AlertSeverity,
     /// Whether the last lines of the job explain the trouble, and are shown with it.
     pub quotes_output: bool,
 }
@@ -96,9 +96,9 @@ impl Trouble {
     }
 
     pub(crate) fn policy(self) -> Policy {
+        use AlertSeverity::{Critical, Warning};
         use Alerting::{Always, IfConfirmed, IfOverdue, OncePerGap};
         use Gravity::{Deliberate, Fault, Over};
-        use Severity::{Critical, Warning};
         #[rustfmt::skip]
         let (name, gravity, alerting, severity, quotes_output) = match self {
             Self::Stuck    => ("STUCK",     Fault,      Always,      Critical, false),

@@ -37,7 +37,7 @@ pub(crate) struct ReplacedLine {
     pub grace: Option<u64>,
     #[serde(skip_serializing_if = "is_default")]
     pub offset: Option<i32>,
-    /// Whether it has taken turns with another line, so that both are meant to run.
+    /// Whether it has alternated with another line, so that both are meant to run.
     #[serde(skip_serializing_if = "is_default")]
     pub alternates: bool,
     /// When it was replaced.

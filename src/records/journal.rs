@@ -21,8 +21,8 @@ pub(crate) const GAPS_MAX: usize = 4;
 /// The most entries in [`DueRecord::dropped`].
 pub(crate) const DROPPED_MAX: usize = 4;
 
-/// The most entries in [`Conflict::ids`].
-pub(crate) const CONFLICT_IDS_MAX: usize = 4;
+/// The most entries in [`CommandDifference::ids`].
+pub(crate) const COMMAND_IDS_MAX: usize = 4;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
@@ -42,8 +42,8 @@ pub(crate) struct Journal {
     pub dues: Vec<DueRecord>,
     #[serde(skip_serializing_if = "is_default")]
     pub run: Option<RunRecord>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub conflict: Option<Conflict>,
+    #[serde(rename = "conflict", skip_serializing_if = "is_default")]
+    pub command_difference: Option<CommandDifference>,
     #[serde(skip_serializing_if = "is_default")]
     pub clock: Option<WrongClock>,
     /// The last gap of missed due times.
@@ -118,7 +118,7 @@ pub(crate) struct RunRecord {
 /// Different commands that were started for the same due time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Conflict {
+pub(crate) struct CommandDifference {
     /// The [ids](JobIdentity::id) of the commands.
     pub ids: Vec<u32>,
     /// The first and the last such due time.
@@ -197,8 +197,8 @@ impl Journal {
             declaration.host = None;
         } else if self.dues.len() > 1 {
             self.dues.remove(0);
-        } else if self.conflict.is_some() {
-            self.conflict = None;
+        } else if self.command_difference.is_some() {
+            self.command_difference = None;
         } else if self.run.is_some() {
             self.run = None;
         } else {
@@ -242,9 +242,9 @@ mod tests {
                 job: job(),
                 ..RunRecord::default()
             }),
-            conflict: Some(Conflict {
+            command_difference: Some(CommandDifference {
                 jobs: Some([job(), job()]),
-                ..Conflict::default()
+                ..CommandDifference::default()
             }),
             clock: Some(WrongClock::default()),
             missed: Some(Missed {

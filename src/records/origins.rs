@@ -9,7 +9,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Now, ORIGINS_SLOT};
 use crate::system::moment::HostTime;
 
-/// The most entries in [`Watch::machines`].
+/// The most entries in [`WatchList::machines`].
 pub(crate) const WATCHED_MAX: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -17,14 +17,14 @@ pub(crate) const WATCHED_MAX: usize = 8;
 pub(crate) struct Origins {
     /// The origin of the last run. It has no time, so it changes only with the host or the command.
     #[serde(skip_serializing_if = "is_default")]
-    pub runner: Option<Runner>,
+    pub runner: Option<RunOrigin>,
     /// The line and the machine of the last run under another line.
     #[serde(skip_serializing_if = "is_default")]
     pub other_line: Option<(u32, u32)>,
     #[serde(skip_serializing_if = "is_default")]
-    pub watch: Watch,
-    #[serde(skip_serializing_if = "is_default")]
-    pub clash: Option<Clash>,
+    pub watch: WatchList,
+    #[serde(rename = "clash", skip_serializing_if = "is_default")]
+    pub double_start: Option<DoubleStart>,
     /// The last start that has reported that no try was left.
     #[serde(skip_serializing_if = "is_default")]
     pub out_of_tries: Option<HostTime>,
@@ -46,7 +46,7 @@ pub(crate) struct Origin {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Runner {
+pub(crate) struct RunOrigin {
     #[serde(flatten)]
     pub origin: Origin,
     /// A checksum of the run's job in the journal. If that is another, an earlier version has run
@@ -60,7 +60,7 @@ pub(crate) struct Runner {
 /// an interval, in their time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Watch {
+pub(crate) struct WatchList {
     pub due: HostTime,
     /// The most suspicious first.
     pub machines: Vec<WatchedMachine>,
@@ -112,7 +112,7 @@ impl From<Start> for (u32, u32, HostTime) {
 /// The last due time for which one machine has started two commands together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Clash {
+pub(crate) struct DoubleStart {
     pub due: HostTime,
     /// The digests of the first two.
     pub commands: [u32; 2],
@@ -129,7 +129,7 @@ impl Origins {
     pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
         while codec::encode(&self).chars().count() > ROW_CHARS {
             if self.watch.machines.pop().is_none() {
-                self.watch = Watch::default();
+                self.watch = WatchList::default();
             }
         }
         codec::write_beside_schedule(rows, ORIGINS_SLOT, &self, now);

@@ -142,7 +142,7 @@ impl ReplacedLine {
 
     /// Returns how close to a due time another line's success has to be to cover it. A job that was
     /// moved by some hours, and back again, has missed nothing. But Monday's run does not stand in
-    /// for Sunday's, and lines that take turns share a run only if their starts would.
+    /// for Sunday's, and lines that alternate share a run only if their starts would.
     fn reach(&self, due: &Due) -> Duration {
         let of_starts = due.at.since(due.earliest());
         if self.alternates {

@@ -12,8 +12,10 @@ use super::{Due, Every};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
 use crate::records::coverage::{LongRun, Maintenance, Overrun, ReplacedLine};
-use crate::records::journal::{Conflict, Declaration, DueRecord, Missed, RunRecord, WrongClock};
-use crate::records::origins::{Clash, Runner, Start, Watch, WatchedMachine};
+use crate::records::journal::{
+    CommandDifference, Declaration, DueRecord, Missed, RunRecord, WrongClock,
+};
+use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, Story};
 use crate::records::{Coverage, Origin, Origins, Variants};
@@ -174,7 +176,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
             manual: true,
             ended: true,
         }),
-        conflict: Some(Conflict {
+        command_difference: Some(CommandDifference {
             ids: vec![3579982721, 2767779414],
             first: time(1799193600000),
             last: time(1799193600000),
@@ -491,13 +493,13 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
     let time = HostTime::from_unix_millis;
     let origin = Origin::new("db1", "boot", "/bin/dump -h db1", Some("shop"));
     let origins = Origins {
-        runner: Some(Runner {
+        runner: Some(RunOrigin {
             origin,
             job: 1,
             line: 2,
         }),
         other_line: Some((1, 2)),
-        watch: Watch {
+        watch: WatchList {
             due: time(1),
             machines: vec![WatchedMachine {
                 machine: 2,
@@ -510,7 +512,7 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
             }],
             other: None,
         },
-        clash: Some(Clash {
+        double_start: Some(DoubleStart {
             due: time(1),
             commands: [2, 3],
             repeated: true,

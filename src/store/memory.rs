@@ -7,7 +7,7 @@ use std::ops::DerefMut;
 use std::time::Duration;
 
 use super::parts::Amendment;
-use super::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
+use super::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use super::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
     Result, Revive, RunContext, Swept, Turn, WAITER_FORGOTTEN, Waited,
@@ -219,7 +219,7 @@ impl<A: Access> Admin for MemoryStore<A> {
     }
 }
 
-impl<A: Access> Connection for MemoryStore<A> {
+impl<A: Access> Link for MemoryStore<A> {
     fn prepare(&mut self) {}
 
     fn rest(&mut self) {}

@@ -23,9 +23,7 @@ use crate::schedule;
 use crate::schedule::{CheckIn, Due, ScheduleState};
 
 /// A built-in store.
-pub(super) trait Backend:
-    Locks + Waiters + Records + Admin + Connection + Debug + Send
-{
+pub(super) trait Backend: Locks + Waiters + Records + Admin + Link + Debug + Send {
     /// Returns `None` if this kind of store has no history.
     fn as_history(&mut self) -> Option<&mut dyn History>;
 }
@@ -115,7 +113,7 @@ pub(super) trait Admin {
 }
 
 /// The connection to the server, or the open file.
-pub(super) trait Connection {
+pub(super) trait Link {
     fn prepare(&mut self);
     fn rest(&mut self);
     fn forget_refusals(&mut self);
@@ -317,26 +315,26 @@ impl<B: Backend> Store for B {
     }
 
     fn prepare(&mut self) {
-        Connection::prepare(self);
+        Link::prepare(self);
     }
 
     fn rest(&mut self) {
-        Connection::rest(self);
+        Link::rest(self);
     }
 
     fn forget_refusals(&mut self) {
-        Connection::forget_refusals(self);
+        Link::forget_refusals(self);
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        Connection::take_connected(self)
+        Link::take_connected(self)
     }
 
     fn needs_disconnect(&self) -> bool {
-        Connection::needs_disconnect(self)
+        Link::needs_disconnect(self)
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        Connection::canceller(self)
+        Link::canceller(self)
     }
 }

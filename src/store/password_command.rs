@@ -10,11 +10,11 @@ use super::fields::{Fields, LoginSource};
 #[derive(Clone)]
 pub(crate) struct PasswordCommand {
     command: LoginSource,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<CommandState>>,
 }
 
 #[derive(Default)]
-struct State {
+struct CommandState {
     fetched: Option<Result<Fields>>,
     was_needed: bool,
 }
@@ -57,7 +57,7 @@ impl PasswordCommand {
         state.fetched.clone()
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, CommandState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

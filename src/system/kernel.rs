@@ -16,7 +16,7 @@ use super::processes;
 /// A system call that the kernel, or a filter in front of it, has refused.
 #[derive(Debug, thiserror::Error)]
 #[error("the kernel refuses {call} ({errno:?}), which dblock needs to {purpose}")]
-pub(crate) struct Refused {
+pub(crate) struct RefusedCall {
     call: &'static str,
     purpose: &'static str,
     errno: Errno,
@@ -87,22 +87,22 @@ const FOR_A_JOB: [Need; 5] = [
 ];
 
 /// Checks that a lease can be held on this kernel.
-pub(crate) fn check_for_a_lease() -> Result<(), Refused> {
+pub(crate) fn check_for_a_lease() -> Result<(), RefusedCall> {
     FOR_A_LEASE.iter().try_for_each(Need::check)
 }
 
 /// Checks that a job can run under a lease on this kernel.
-pub(crate) fn check_for_a_job() -> Result<(), Refused> {
+pub(crate) fn check_for_a_job() -> Result<(), RefusedCall> {
     check_for_a_lease()?;
     FOR_A_JOB.iter().try_for_each(Need::check)
 }
 
 impl Need {
-    fn check(&self) -> Result<(), Refused> {
+    fn check(&self) -> Result<(), RefusedCall> {
         match (self.probe)() {
             // A shortage is not the kernel's fault, and the real call will report it.
             Ok(()) | Err(Errno::EMFILE | Errno::ENFILE | Errno::ENOMEM | Errno::ENOBUFS) => Ok(()),
-            Err(errno) => Err(Refused {
+            Err(errno) => Err(RefusedCall {
                 call: self.call,
                 purpose: self.purpose,
                 errno,

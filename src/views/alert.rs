@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
-use crate::health::{KeyUpdate, Severity};
+use crate::health::{AlertSeverity, KeyUpdate};
 use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain};
 use crate::system::clock;
@@ -38,7 +38,7 @@ impl Message {
         let step = format!("run 'dblock doctor' on {host}; no job can run there");
         let item = AlertItem::new(
             AlertEvent::StoreDown,
-            Severity::Critical,
+            AlertSeverity::Critical,
             &problem,
             Some(&step),
         );
@@ -58,7 +58,7 @@ impl Message {
             let text = format!("{host} can use the store again, which it could not since {since}");
             items.push(AlertItem::new(
                 AlertEvent::StoreUp,
-                Severity::Info,
+                AlertSeverity::Info,
                 &text,
                 None,
             ));

@@ -183,6 +183,33 @@ fn nothing_imports_the_frozen_shapes() {
     }
 }
 
+/// Whether a job runs must not depend on the guesses of the advice.
+#[test]
+fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
+    const DECISION: &str = "crate::schedule::decision";
+    let modules = Modules::of_dblock();
+    let mut imports = modules.imports();
+    imports.retain(|(from, _)| from.starts_with(DECISION));
+    assert!(imports.len() > 20, "only {} imports", imports.len());
+    for (from, to) in imports {
+        let is_outside = layer(&to) == "schedule" && !to.starts_with(DECISION);
+        assert!(!is_outside, "{from} imports from {to}");
+    }
+    // The advice's own records, and its facts in the journal.
+    let evidence = [
+        "Origins",
+        "Variants",
+        ".command_difference",
+        ".dropped",
+        ".manual",
+    ];
+    for (module, code) in modules.0.iter().filter(|it| it.0.starts_with(DECISION)) {
+        for word in evidence {
+            assert!(!code.contains(word), "{module} uses {word}");
+        }
+    }
+}
+
 /// Stored checksums depend on this code, so no change elsewhere may reach it.
 #[test]
 fn the_frozen_masking_imports_only_its_own_files() {

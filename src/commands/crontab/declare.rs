@@ -4,7 +4,7 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::config;
-use crate::crontab::{ExpectedJob, KeyConflict, StoredJob, StoredJobs};
+use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
 use crate::output::on_key;
 use crate::schedule::{self, Declarer, Every, ScheduleState};
@@ -54,41 +54,41 @@ pub(super) fn declare<'a>(
     Ok(())
 }
 
-/// Describes a conflict about this key.
-pub(super) fn finding(conflict: &KeyConflict, key: &Key) -> String {
-    match conflict {
-        KeyConflict::Twin(twin) => format!(
+/// Describes a doubt about this key.
+pub(super) fn finding(key_doubt: &KeyDoubt, key: &Key) -> String {
+    match key_doubt {
+        KeyDoubt::Twin(twin) => format!(
             "the store has \"{twin}\" with the same name and times; if that is the same job on \
              another host, it runs twice"
         ),
-        KeyConflict::Clash => format!(
+        KeyDoubt::Taken => format!(
             "another crontab has declared \"{key}\" too; if these are two jobs, only one of them runs"
         ),
     }
 }
 
-/// Returns how to settle a conflict by hand. `crontab` is the name of this crontab.
-pub(super) fn remedy(conflict: &KeyConflict, job: &ExpectedJob<'_>, crontab: &str) -> String {
-    let key = other_key(conflict, &job.key, crontab);
+/// Returns how to settle a doubt by hand. `crontab` is the name of this crontab.
+pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str) -> String {
+    let key = other_key(key_doubt, &job.key, crontab);
     let how = if job.is_converted && !job.is_named {
         format!("put '# dblock: --key {key}' above the line and convert again")
     } else {
         format!("give it --key {key}")
     };
-    match conflict {
+    match key_doubt {
         // The twin's host gets the opposite advice, so following each on its own host swaps the keys.
-        KeyConflict::Twin(_) => {
+        KeyDoubt::Twin(_) => {
             format!("in that case, on every host, make the commands equal, {how}")
         }
-        KeyConflict::Clash => format!("in that case {how}, on each host"),
+        KeyDoubt::Taken => format!("in that case {how}, on each host"),
     }
 }
 
-/// Returns the key that settles a conflict. It is the same on every host.
-pub(super) fn other_key(conflict: &KeyConflict, key: &Key, crontab: &str) -> String {
-    match conflict {
-        KeyConflict::Twin(twin) => twin.clone(),
-        KeyConflict::Clash => {
+/// Returns the key that settles a doubt. It is the same on every host.
+pub(super) fn other_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) -> String {
+    match key_doubt {
+        KeyDoubt::Twin(twin) => twin.clone(),
+        KeyDoubt::Taken => {
             let name = crontab.trim_start_matches('/');
             let is_odd = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
             format!("{key}.{}", name.replace(is_odd, "-"))
@@ -97,9 +97,9 @@ pub(super) fn other_key(conflict: &KeyConflict, key: &Key, crontab: &str) -> Str
 }
 
 /// Returns a line about each job that the crontab had at an earlier declaration, and no longer has.
-/// Those in `conflicts` have been mentioned already.
-pub(super) fn gone(stored: &StoredJobs<'_>, conflicts: &[KeyConflict]) -> Vec<String> {
-    let is_mentioned = |job: &&StoredJob| conflicts.contains(&KeyConflict::Twin(job.key.clone()));
+/// Those in `key_doubts` have been mentioned already.
+pub(super) fn gone(stored: &StoredJobs<'_>, key_doubts: &[KeyDoubt]) -> Vec<String> {
+    let is_mentioned = |job: &&StoredJob| key_doubts.contains(&KeyDoubt::Twin(job.key.clone()));
     let describe = |job: &StoredJob| {
         let key = Key::from_store(job.key.clone());
         if job.is_only_here {

@@ -17,7 +17,7 @@ use super::options::{options, program};
 use crate::cli::{self, CrontabArgs};
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError};
-use crate::crontab::{self, KeyConflict, LineNote, Mode, StoredJobs, Table};
+use crate::crontab::{self, KeyDoubt, LineNote, Mode, StoredJobs, Table};
 use crate::exit::Exit;
 use crate::output::{self, Console};
 use crate::system::clock;
@@ -176,20 +176,20 @@ fn declare_jobs(
 
     let stored = StoredJobs::new(&stored, &jobs, declarer.crontab);
     let mut lines = vec![format!("jobs declared: {}", jobs.len())];
-    let mut conflicts = Vec::new();
+    let mut key_doubts = Vec::new();
     for job in &jobs {
-        let Some(conflict) = stored.conflict(job) else {
+        let Some(key_doubt) = stored.key_doubt(job) else {
             continue;
         };
         // A comment that names the key is the answer about its twins.
-        if conflict == KeyConflict::Clash || !job.is_named {
-            let finding = declare::finding(&conflict, &job.key);
-            let remedy = declare::remedy(&conflict, job, &name);
+        if key_doubt == KeyDoubt::Taken || !job.is_named {
+            let finding = declare::finding(&key_doubt, &job.key);
+            let remedy = declare::remedy(&key_doubt, job, &name);
             let note = LineNote::new(job.lines[0], format!("warning: {finding}; {remedy}"));
             lines.push(input.describe(&note));
         }
-        conflicts.push(conflict);
+        key_doubts.push(key_doubt);
     }
-    lines.extend(declare::gone(&stored, &conflicts));
+    lines.extend(declare::gone(&stored, &key_doubts));
     Ok(lines)
 }

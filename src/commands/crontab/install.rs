@@ -19,7 +19,7 @@ use super::target::{Target, back_up};
 use crate::cli::CrontabArgs;
 use crate::commands::destination::screen;
 use crate::config::ConfigError;
-use crate::crontab::{self, Answers, ConvertOptions, Draft, ExpectedJob, KeyConflict, Mode};
+use crate::crontab::{self, Answers, ConvertOptions, Draft, ExpectedJob, KeyDoubt, Mode};
 use crate::crontab::{Placement, Proposal, Table};
 use crate::exit::Exit;
 use crate::output::screen::{max_width, wrapped};
@@ -226,12 +226,12 @@ impl Installer<'_> {
         proposals: &[Proposal],
         answers: &mut Answers,
     ) -> Result<(), Error> {
-        for (index, conflict) in &survey.conflicts {
+        for (index, key_doubt) in &survey.key_doubts {
             let job = &jobs[*index];
             let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
             let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
             let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
-            if let Some(key) = self.settle(conflict, job, &of_job)? {
+            if let Some(key) = self.settle(key_doubt, job, &of_job)? {
                 for line in lines {
                     answers.set_key(line, &key);
                 }
@@ -243,26 +243,26 @@ impl Installer<'_> {
     /// Returns the key that the comments of a job are to name, if there is an answer to record.
     fn settle(
         &self,
-        conflict: &KeyConflict,
+        key_doubt: &KeyDoubt,
         job: &ExpectedJob<'_>,
         lines: &[&Proposal],
     ) -> Result<Option<String>, Error> {
-        let is_clash = *conflict == KeyConflict::Clash;
+        let is_clash = *key_doubt == KeyDoubt::Taken;
         // A comment that names the key is the answer about its twins.
         let is_answered = lines.iter().any(|line| line.has_named_key);
         if is_answered && !is_clash {
             return Ok(None);
         }
         let own_key = job.key.to_string();
-        let other_key = declare::other_key(conflict, &job.key, self.name);
+        let other_key = declare::other_key(key_doubt, &job.key, self.name);
         // Two keys lose no run, whatever the truth is. But a key that is in use stays, because the
         // other hosts have it too.
         let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
         let can_change_key = !is_answered && job.is_converted;
         let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
-        let mut clauses = vec![declare::finding(conflict, &job.key)];
+        let mut clauses = vec![declare::finding(key_doubt, &job.key)];
         if !is_open {
-            clauses.push(declare::remedy(conflict, job, self.name));
+            clauses.push(declare::remedy(key_doubt, job, self.name));
         } else if is_clash {
             clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
         } else {
@@ -276,16 +276,16 @@ impl Installer<'_> {
             return Ok(None);
         }
         let same_first = "  Is it the same job, or another one?";
-        let key = match conflict {
+        let key = match key_doubt {
             // Whoever presses Enter out of habit would get a job that runs twice.
-            KeyConflict::Twin(_) => {
+            KeyDoubt::Twin(_) => {
                 Dialogue::insist(same_first, [("same", &other_key), ("another", &own_key)])
             }
-            KeyConflict::Clash if proposes_other_key => self.dialogue.choose(
+            KeyDoubt::Taken if proposes_other_key => self.dialogue.choose(
                 "  Is it another job, or the same one?",
                 [("another", &other_key), ("same", &own_key)],
             ),
-            KeyConflict::Clash => self
+            KeyDoubt::Taken => self
                 .dialogue
                 .choose(same_first, [("same", &own_key), ("another", &other_key)]),
         };

@@ -14,7 +14,7 @@ use crate::commands::session::Session;
 use crate::commands::trial;
 use crate::config::{self, ConfigError};
 use crate::crontab::{
-    CronHost as _, ExpectedJob, KeyConflict, Launch, StoreSetting, StoredJob, StoredJobs,
+    CronHost as _, ExpectedJob, KeyDoubt, Launch, StoreSetting, StoredJob, StoredJobs,
 };
 use crate::job::child;
 use crate::lock::{Grant, Query};
@@ -43,7 +43,7 @@ pub(super) struct Survey {
     /// What to say about each store.
     pub stores: BTreeSet<String>,
     /// Each with the index of its job among the expected ones.
-    pub conflicts: Vec<(usize, KeyConflict)>,
+    pub key_doubts: Vec<(usize, KeyDoubt)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
 }
@@ -71,9 +71,9 @@ impl Stores<'_> {
             let stored = StoredJobs::new(&findings.known, jobs, self.declarer.crontab);
             let mut mentioned = Vec::new();
             for index in indices {
-                if let Some(conflict) = stored.conflict(&jobs[index]) {
-                    mentioned.push(conflict.clone());
-                    survey.conflicts.push((index, conflict));
+                if let Some(key_doubt) = stored.key_doubt(&jobs[index]) {
+                    mentioned.push(key_doubt.clone());
+                    survey.key_doubts.push((index, key_doubt));
                 }
             }
             survey.remarks.extend(declare::gone(&stored, &mentioned));

@@ -22,11 +22,11 @@ pub(crate) struct StoredJob {
 
 /// A doubt about the key of a job that only the user can settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum KeyConflict {
+pub(crate) enum KeyDoubt {
     /// This other key has the job's name and times. If it is the same job, that runs twice.
     Twin(String),
     /// Another crontab has the job's key. If it is for another job, only one of the two runs.
-    Clash,
+    Taken,
 }
 
 /// The jobs in a store, as seen from one crontab.
@@ -60,18 +60,18 @@ impl<'a> StoredJobs<'a> {
         }
     }
 
-    pub(crate) fn conflict(&self, job: &ExpectedJob<'_>) -> Option<KeyConflict> {
+    pub(crate) fn key_doubt(&self, job: &ExpectedJob<'_>) -> Option<KeyDoubt> {
         let key = job.key.as_str();
         let declarer = self.own.get(key).and_then(|stored| stored.crontab);
         if declarer.is_some_and(|crontab| crontab != self.crontab) {
-            return Some(KeyConflict::Clash);
+            return Some(KeyDoubt::Taken);
         }
         if !looks_generated(key) {
             return None;
         }
         let mut namesakes = self.by_name.get(without_checksum(key))?.iter();
         let twin = namesakes.find(|stored| !stored.is_only_here && has_times_of(stored, job))?;
-        Some(KeyConflict::Twin(twin.key.clone()))
+        Some(KeyDoubt::Twin(twin.key.clone()))
     }
 
     /// Returns the jobs that this crontab has declared and no longer has, in the order of their keys.

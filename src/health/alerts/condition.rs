@@ -13,7 +13,7 @@ use crate::schedule::{ScheduleState, is_usual};
 
 const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 
-pub(super) enum Condition {
+pub(super) enum KeyCondition {
     InTrouble(Problem),
     /// The job is overdue because of a block that has an end.
     InMaintenance(Problem),
@@ -24,7 +24,7 @@ pub(super) enum Condition {
     Well,
 }
 
-impl Condition {
+impl KeyCondition {
     pub(super) fn of(overview: &Overview, key: &Key) -> Self {
         let facts = overview.facts(key);
         let diagnosis = overview.diagnoses.get(key);

@@ -2,7 +2,7 @@
 
 use crate::health::diagnosis::Diagnosis;
 use crate::health::past::Success;
-use crate::health::trouble::Severity;
+use crate::health::trouble::AlertSeverity;
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
@@ -30,7 +30,7 @@ pub(crate) enum Notice {
 #[derive(Debug)]
 pub(crate) struct Problem {
     pub diagnosis: Diagnosis,
-    pub severity: Severity,
+    pub severity: AlertSeverity,
     /// The last lines of the job, if they explain the trouble.
     pub output: Option<String>,
 }
@@ -46,7 +46,7 @@ impl Problem {
 
     pub(super) fn planned(diagnosis: Diagnosis) -> Self {
         Self {
-            severity: Severity::Info,
+            severity: AlertSeverity::Info,
             ..Self::new(diagnosis)
         }
     }
@@ -56,7 +56,7 @@ impl Notice {
     /// Returns the diagnosis that this begins or ends, unless it is maintenance.
     pub(super) fn turning_point(&self) -> Option<String> {
         match self {
-            Self::Trouble(problem) if problem.severity > Severity::Info => {
+            Self::Trouble(problem) if problem.severity > AlertSeverity::Info => {
                 Some(problem.diagnosis.kind.to_string())
             }
             Self::Recovered { from, .. } => Some(from.clone()),
@@ -64,12 +64,12 @@ impl Notice {
         }
     }
 
-    pub(crate) fn severity(&self) -> Severity {
+    pub(crate) fn severity(&self) -> AlertSeverity {
         match self {
             Self::Trouble(problem) | Self::Reminder(problem) | Self::Missed(problem) => {
                 problem.severity
             }
-            Self::Recovered { .. } | Self::Suspected { .. } => Severity::Info,
+            Self::Recovered { .. } | Self::Suspected { .. } => AlertSeverity::Info,
         }
     }
 }

@@ -5,13 +5,13 @@
 
 use std::time::Duration;
 
-use super::condition::Condition;
+use super::condition::KeyCondition;
 use super::notice::{KeyUpdate, Notice, Problem};
 use crate::health::diagnosis::Diagnosis;
 use crate::health::facts::Facts;
 use crate::health::overview::Overview;
 use crate::health::rules::describe_misses;
-use crate::health::trouble::{Alerting, Severity, Trouble};
+use crate::health::trouble::{AlertSeverity, Alerting, Trouble};
 use crate::lock::{Key, to_millis};
 use crate::output::text::rough;
 use crate::records::journal::Missed;
@@ -50,12 +50,12 @@ pub(super) fn continue_story(
     if let Some(gap) = &gap {
         teller.note_gap(gap);
     }
-    match Condition::of(overview, key) {
-        Condition::InTrouble(problem) => teller.follow_trouble(problem),
-        Condition::InMaintenance(problem) => teller.follow_maintenance(problem),
-        Condition::Undecided => {}
-        Condition::Running => teller.follow_run(gap.is_some()),
-        Condition::Well => teller.follow_calm(Duration::ZERO),
+    match KeyCondition::of(overview, key) {
+        KeyCondition::InTrouble(problem) => teller.follow_trouble(problem),
+        KeyCondition::InMaintenance(problem) => teller.follow_maintenance(problem),
+        KeyCondition::Undecided => {}
+        KeyCondition::Running => teller.follow_run(gap.is_some()),
+        KeyCondition::Well => teller.follow_calm(Duration::ZERO),
     }
     let last_miss = gap.and_then(|gap| teller.follow_gap(&gap, was_unsteady));
     teller.forget_finished_story();
@@ -113,8 +113,8 @@ impl Teller<'_> {
     fn follow_maintenance(&mut self, mut problem: Problem) {
         let kind = problem.diagnosis.kind;
         // The block hides the diagnosis of a run that has failed before or during it.
-        if self.facts.has_failed() && self.heard_severity() < Some(Severity::Critical) {
-            problem.severity = Severity::Critical;
+        if self.facts.has_failed() && self.heard_severity() < Some(AlertSeverity::Critical) {
+            problem.severity = AlertSeverity::Critical;
             problem.diagnosis.headline += ", and its last run has failed";
             self.record(&problem);
             return self.notices.push(Notice::Trouble(problem));
@@ -148,10 +148,10 @@ impl Teller<'_> {
         if !self.differs_from(heard, kind) {
             return false;
         }
-        // Two diagnoses may take turns, as when a job hangs until its timeout at each run.
-        let is_taking_turns =
+        // Two diagnoses may alternate, as when a job hangs until its timeout at each run.
+        let alternates =
             story.has_returned && self.has_told_of(kind) && self.now.since(self.entry.at) < MEMORY;
-        !is_taking_turns || Some(problem.severity) > self.heard_severity()
+        !alternates || Some(problem.severity) > self.heard_severity()
     }
 
     /// Returns whether a diagnosis is a change for a receiver that has `heard` of another.
@@ -181,7 +181,7 @@ impl Teller<'_> {
         self.entry.story.unconfirmed = None;
         self.entry.story.heard = (shared_name != kind).then(|| kind.to_string());
         self.entry.story.is_scheduled = self.facts.schedule.is_some();
-        self.entry.story.is_planned = problem.severity == Severity::Info;
+        self.entry.story.is_planned = problem.severity == AlertSeverity::Info;
         if !self.entry.story.is_planned {
             self.entry.story.add(&kind.to_string());
         }
@@ -193,10 +193,10 @@ impl Teller<'_> {
         self.entry.story.heard.as_deref().or(shared_name)
     }
 
-    fn heard_severity(&self) -> Option<Severity> {
+    fn heard_severity(&self) -> Option<AlertSeverity> {
         let kind = Trouble::named(self.heard()?)?;
         if self.entry.story.is_planned {
-            Some(Severity::Info)
+            Some(AlertSeverity::Info)
         } else {
             Some(kind.policy().severity)
         }
@@ -253,7 +253,7 @@ impl Teller<'_> {
         let headline = "that is over, but the message about it may not have arrived";
         let command = self.facts.suggester.on_key("status", self.facts.key);
         self.notices.push(Notice::Trouble(Problem {
-            severity: Severity::Warning,
+            severity: AlertSeverity::Warning,
             ..Problem::new(Diagnosis::of_command(kind, headline, &command))
         }));
         self.entry.story.calm_since = Some(self.now);
@@ -388,7 +388,7 @@ impl Teller<'_> {
 
     /// Returns whether lost due times get a message of their own.
     fn is_worth_a_message(&self, was_unsteady: bool) -> bool {
-        if self.heard_severity() == Some(Severity::Critical) {
+        if self.heard_severity() == Some(AlertSeverity::Critical) {
             // The receiver knows that the job does not succeed.
             return false;
         }

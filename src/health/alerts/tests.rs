@@ -1,4 +1,4 @@
-//! The turns of a story that the simulation in `simulation/fleet/alerts/` does not play.
+//! The parts of a story that the simulation in `simulation/fleet/alerts/` does not play.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ fn a_first_recovery_is_told_at_once_and_a_second_after_a_calm() {
 }
 
 #[test]
-fn diagnoses_that_take_turns_fall_silent_but_a_new_one_is_told() {
+fn diagnoses_that_alternate_fall_silent_but_a_new_one_is_told() {
     let mut listener = Listener::default();
     let told = [STUCK, FAILING, STUCK, FAILING, STUCK, DIED].map(|story| listener.after(5, story));
     let [stuck, failing] = ["STUCK Critical", "FAILING Critical"];

@@ -14,7 +14,7 @@ use crate::system::signals::{self, Sig};
 pub(crate) struct Targets {
     leader: Pid,
     /// Locked while the first process is reaped, and while its pid is used.
-    group: Mutex<Group>,
+    group: Mutex<GroupAddress>,
     known: Roster,
     /// Whether the whole tree must be gone, and not only the group.
     is_whole: AtomicBool,
@@ -22,7 +22,7 @@ pub(crate) struct Targets {
 
 /// How the job's process group is reached.
 #[derive(Debug)]
-enum Group {
+enum GroupAddress {
     /// By the pid of its first process, which has not been reaped.
     ByLeader,
     /// That pid may have been reused.
@@ -36,7 +36,7 @@ impl Targets {
         known.set_leader(leader);
         Self {
             leader,
-            group: Mutex::new(Group::ByLeader),
+            group: Mutex::new(GroupAddress::ByLeader),
             known,
             is_whole: AtomicBool::new(false),
         }
@@ -46,7 +46,7 @@ impl Targets {
     pub(crate) fn forward(&self, sig: Sig) {
         if !matches!(sig, Sig::Usr1 | Sig::Usr2 | Sig::Alrm) {
             self.signal_group(sig.number());
-        } else if let Group::ByLeader = *self.group() {
+        } else if let GroupAddress::ByLeader = *self.group() {
             signals::send(self.leader, sig.number()).ok();
         }
     }
@@ -67,9 +67,11 @@ impl Targets {
     /// Signals the group in one step, so that its members cannot escape by forking.
     pub(crate) fn signal_group(&self, number: i32) {
         match &*self.group() {
-            Group::ByLeader => drop(signals::send(Pid::from_raw(-self.leader.as_raw()), number)),
-            Group::Pinned(Some(group)) => drop(group.signal(number)),
-            Group::Pinned(None) | Group::Dismissed => {}
+            GroupAddress::ByLeader => {
+                drop(signals::send(Pid::from_raw(-self.leader.as_raw()), number))
+            }
+            GroupAddress::Pinned(Some(group)) => drop(group.signal(number)),
+            GroupAddress::Pinned(None) | GroupAddress::Dismissed => {}
         }
     }
 
@@ -77,9 +79,9 @@ impl Targets {
     pub(crate) fn signal_all(&self, number: i32) {
         self.signal_group(number);
         let signalled = match *self.group() {
-            Group::ByLeader => Some(self.leader),
-            Group::Pinned(_) => None,
-            Group::Dismissed => return,
+            GroupAddress::ByLeader => Some(self.leader),
+            GroupAddress::Pinned(_) => None,
+            GroupAddress::Dismissed => return,
         };
         self.known.signal_outside_of(signalled, number);
     }
@@ -99,25 +101,25 @@ impl Targets {
     }
 
     pub(super) fn is_leader_reaped(&self) -> bool {
-        !matches!(*self.group(), Group::ByLeader)
+        !matches!(*self.group(), GroupAddress::ByLeader)
     }
 
     /// Reaps the first process, unless that has been done.
     pub(super) fn reap_leader(&self) {
         let mut group = self.group();
-        if let Group::ByLeader = *group {
+        if let GroupAddress::ByLeader = *group {
             // Pin the group before its id can be reused.
-            *group = Group::Pinned(PinnedGroup::new(self.leader).ok());
+            *group = GroupAddress::Pinned(PinnedGroup::new(self.leader).ok());
             processes::reap(self.leader);
         }
     }
 
     /// Sends no more signals, and lets a pinned group outlive this process.
     pub(super) fn dismiss(&self) {
-        *self.group() = Group::Dismissed;
+        *self.group() = GroupAddress::Dismissed;
     }
 
-    fn group(&self) -> MutexGuard<'_, Group> {
+    fn group(&self) -> MutexGuard<'_, GroupAddress> {
         self.group.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

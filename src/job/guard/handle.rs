@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
 
 use crate::job::child::JobSpec;
-use crate::job::guard::messages::{Message, Order, Report};
+use crate::job::guard::messages::{GuardMessage, Order, Report};
 use crate::job::guard::spare;
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::system::clock::{self, Tick};
@@ -103,7 +103,7 @@ impl Guard {
             channel.receive().ok()?
         });
         match ready {
-            Some(Message::Report(Report::Ready)) => Ok(()),
+            Some(GuardMessage::Report(Report::Ready)) => Ok(()),
             _ => Err(io::Error::other("it did not start in time")),
         }
     }
@@ -209,8 +209,8 @@ impl Guard {
         }
         while let Some(channel) = &self.channel {
             match channel.receive() {
-                Ok(Some(Message::Killing)) => self.unanswered = None,
-                Ok(Some(Message::Report(report))) => {
+                Ok(Some(GuardMessage::Killing)) => self.unanswered = None,
+                Ok(Some(GuardMessage::Report(report))) => {
                     self.unanswered = None;
                     match &report {
                         Report::Started(leader) => self.leader = Some(Pid::from_raw(*leader)),

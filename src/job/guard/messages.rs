@@ -33,7 +33,7 @@ pub(super) enum Order {
 
 /// A message from the guard to dblock.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Message {
+pub(super) enum GuardMessage {
     Report(Report),
     /// The answer to [`Order::Kill`], which shows that the guard is alive.
     Killing,

@@ -22,7 +22,7 @@ use nix::libc;
 use nix::sys::eventfd::EventFd;
 
 use crate::job::child::Targets;
-use crate::job::guard::messages::{Message, Order, Report};
+use crate::job::guard::messages::{GuardMessage, Order, Report};
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::fork::Channel;
 use crate::system::processes::Scope;
@@ -54,11 +54,11 @@ pub(super) struct Sentry {
     timer: Timer,
     /// Wakes the main thread.
     bell: EventFd,
-    state: Mutex<State>,
+    state: Mutex<SentryState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct SentryState {
     targets: Arc<Targets>,
     is_dblock_gone: bool,
     /// `None` once it has passed.
@@ -91,7 +91,7 @@ impl Sentry {
         targets: Arc<Targets>,
         deadline: Tick,
     ) -> Arc<Self> {
-        let state = State {
+        let state = SentryState {
             targets,
             is_dblock_gone: false,
             deadline: Some(deadline),
@@ -189,7 +189,7 @@ impl Sentry {
     pub(super) fn report(&self, report: Report) {
         // With the lock, the end of a job that is killed at its deadline follows `Report::Expired`.
         let _state = self.state();
-        self.channel.send(&Message::Report(report));
+        self.channel.send(&GuardMessage::Report(report));
     }
 
     fn await_events(&self, others: &[BorrowedFd<'_>], limit: Duration) -> io::Result<()> {
@@ -203,7 +203,7 @@ impl Sentry {
     }
 
     /// Obeys the pending orders and then the clock, because an order may move the deadline.
-    fn step(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn step(&self) -> io::Result<MutexGuard<'_, SentryState>> {
         let mut state = self.state();
         while !state.is_dblock_gone && !state.work.leave {
             match self.channel.receive() {
@@ -227,7 +227,7 @@ impl Sentry {
         Ok(state)
     }
 
-    fn obey(&self, order: Order, state: &mut State) {
+    fn obey(&self, order: Order, state: &mut SentryState) {
         match order {
             Order::Deadline(moment) => {
                 let deadline = Tick::from_boot(moment);
@@ -243,7 +243,7 @@ impl Sentry {
             Order::Terminate(Scope::Tree) => state.forward(Sig::Term),
             Order::Kill(scope) => {
                 // Before the signals, since thousands of them take longer than dblock waits.
-                self.channel.send(&Message::Killing);
+                self.channel.send(&GuardMessage::Killing);
                 match scope {
                     Scope::Group => state.kill_group(),
                     Scope::Tree => state.kill_tree(),
@@ -256,13 +256,13 @@ impl Sentry {
         }
     }
 
-    fn check_clock(&self, state: &mut State) {
+    fn check_clock(&self, state: &mut SentryState) {
         let now = clock::now();
         let has_come = |moment: Option<Tick>| moment.is_some_and(|moment| now >= moment);
         if has_come(state.kill_at()) {
             state.deadline = None;
             state.kill_tree();
-            self.channel.send(&Message::Report(Report::Expired));
+            self.channel.send(&GuardMessage::Report(Report::Expired));
         }
         if has_come(state.send_by()) {
             state.send_held_back();
@@ -274,7 +274,7 @@ impl Sentry {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, SentryState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -286,7 +286,7 @@ fn next_survey(deadline: Tick) -> Option<Tick> {
     (left > HEAD_START_MAX).then(|| deadline - left / 2)
 }
 
-impl State {
+impl SentryState {
     /// Returns how long the tree may take to die, and about as long to be listed.
     fn time_to_die(&self) -> Duration {
         TIME_TO_DIE * u32::try_from(self.processes).unwrap_or(u32::MAX)

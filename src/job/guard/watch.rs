@@ -14,7 +14,7 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, getpgid, getppid, setpgid, setsid};
 
 use crate::job::child::{Change, Job, JobSpec};
-use crate::job::guard::messages::{Message, Order, Report};
+use crate::job::guard::messages::{GuardMessage, Order, Report};
 use crate::job::guard::sentry::{Sentry, Work};
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::fork::{self, Channel};
@@ -41,14 +41,14 @@ pub(super) fn run(
     let children = SignalFd::with_flags(&Signal::SIGCHLD.into(), flags)?;
     let timer = Timer::new()?;
     let bell = EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?;
-    channel.send(&Message::Report(Report::Ready));
+    channel.send(&GuardMessage::Report(Report::Ready));
     let Some(started) = start_on_order(&channel, spec, roster)? else {
         return Ok(());
     };
     fork::release_streams();
     // Only now, because starting the job needs a process with one thread.
     let targets = started.job.targets();
-    let mut watch = Watch {
+    let mut watch = GuardedJob {
         sentry: Sentry::start((channel, timer, bell), targets, started.deadline),
         job: started.job,
         dblock,
@@ -88,14 +88,16 @@ fn start_on_order(
                 let deadline = Tick::from_boot(deadline);
                 match Job::start_on(roster.clone(), spec, &set, deadline) {
                     Ok(job) => {
-                        channel.send(&Message::Report(Report::Started(job.leader().as_raw())));
+                        channel.send(&GuardMessage::Report(Report::Started(
+                            job.leader().as_raw(),
+                        )));
                         return Ok(Some(Started {
                             job,
                             deadline,
                             must_be_orphaned,
                         }));
                     }
-                    Err(fault) => channel.send(&Message::Report(Report::NotStarted(fault))),
+                    Err(fault) => channel.send(&GuardMessage::Report(Report::NotStarted(fault))),
                 };
             }
             Ok(Some(Order::Orphan)) => must_be_orphaned = true,
@@ -107,7 +109,7 @@ fn start_on_order(
     }
 }
 
-struct Watch {
+struct GuardedJob {
     job: Job,
     sentry: Arc<Sentry>,
     dblock: Pid,
@@ -116,7 +118,7 @@ struct Watch {
     killing_since: Option<Tick>,
 }
 
-impl Watch {
+impl GuardedJob {
     /// Returns how long the job may be left alone if nothing happens.
     fn pause(&self) -> Duration {
         match self.killing_since {

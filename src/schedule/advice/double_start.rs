@@ -9,7 +9,7 @@ use super::evidence::Observer;
 use super::pair::Pair;
 use super::recent::are_together;
 use crate::records::JobIdentity;
-use crate::records::origins::{Clash, Start};
+use crate::records::origins::{DoubleStart, Start};
 use crate::schedule::decision::due::{Due, distance};
 
 /// Cron starts the lines of one minute within this time.
@@ -42,7 +42,7 @@ impl TwoCommands {
 
     /// Returns whether these may be one job that is started twice, and has the time of day
     /// in its command. Such commands have one id, and never come again.
-    fn may_be_one_job(&self, ran: &JobIdentity, last: &Clash) -> bool {
+    fn may_be_one_job(&self, ran: &JobIdentity, last: &DoubleStart) -> bool {
         let comes_again = |digest| last.commands.contains(digest);
         self.other_job.id == ran.id
             && self.may_differ_in_time
@@ -64,9 +64,9 @@ impl Observer<'_> {
             }
             _ => self.watch_machine(pair)?,
         };
-        let clash = match self.evidence.origins.clash {
+        let double_start = match self.evidence.origins.double_start {
             Some(last) if last.due == run.due => last,
-            last => Clash {
+            last => DoubleStart {
                 due: run.due,
                 commands: two.digests,
                 repeated: last.is_some_and(|last| {
@@ -74,8 +74,8 @@ impl Observer<'_> {
                 }),
             },
         };
-        self.evidence.origins.clash = Some(clash);
-        clash.repeated.then_some(two.other_job)
+        self.evidence.origins.double_start = Some(double_start);
+        double_start.repeated.then_some(two.other_job)
     }
 
     /// Compares a start with the first of its machine, which is not the machine of the run.
@@ -143,7 +143,7 @@ mod tests {
         let are_two_jobs = |number: fn(u32, u32) -> u32| {
             let mut key = TestKey::default();
             for minute in [60, 120, 180] {
-                let command = |turn| format!("dump {}", number(minute, turn));
+                let command = |line| format!("dump {}", number(minute, line));
                 key.run(&start("a", &command(0), minute), 0);
                 let mut second = start("a", &command(1), minute);
                 second.started = second.started + 2 * super::AT_ONCE;
@@ -151,8 +151,8 @@ mod tests {
             }
             key.state(181).advice().mismatch().is_some()
         };
-        assert!(are_two_jobs(|_, turn| 5432 + turn));
-        assert!(!are_two_jobs(|minute, turn| minute * 60 + turn * 10));
+        assert!(are_two_jobs(|_, line| 5432 + line));
+        assert!(!are_two_jobs(|minute, line| minute * 60 + line * 10));
     }
 
     #[test]

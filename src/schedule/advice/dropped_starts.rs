@@ -28,8 +28,9 @@ impl Observer<'_> {
         }
         let delay = self.time_since_serving_start(due, holders);
         // A start within the grace is recorded too, because it makes the host's next one its second.
-        let is_own_turn = due.is_interval() && delay >= SAME_TICK && self.is_own_turn(due, holders);
-        if is_own_turn || delay <= due.grace() {
+        let is_only_start_of_host =
+            due.is_interval() && delay >= SAME_TICK && self.is_only_start_of_host(due, holders);
+        if is_only_start_of_host || delay <= due.grace() {
             return None;
         }
 
@@ -55,7 +56,7 @@ impl Observer<'_> {
 
     /// Each host may start an interval job at a time of its own. Returns whether this is its only
     /// start in the interval, as far as is known, and records it.
-    fn is_own_turn(&mut self, due: &Due, holders: &[Holder]) -> bool {
+    fn is_only_start_of_host(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair(due) else {
             let running = holders.iter().find(|holder| holder.is_running());
             let host = running
@@ -106,12 +107,25 @@ fn is_same_tick(due: &Due, earlier_start: HostTime) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::Every;
+    use crate::lock::Token;
+    use crate::records::Journal;
     use crate::schedule::decision::due::HOUR;
-    use crate::schedule::fixtures::{TestKey, at, hourly, start};
+    use crate::schedule::fixtures::{TestKey, at, hourly, now, start};
+    use crate::schedule::{Every, Stage};
 
     fn dropped(key: &TestKey) -> Vec<HostTime> {
         key.state(119).job.journal.dues[0].dropped.clone()
+    }
+
+    #[test]
+    fn a_start_that_takes_over_no_longer_counts_as_dropped() {
+        let mut key = TestKey::default();
+        key.arrive(&hourly(60));
+        let mut journal = Journal::read(&key.rows);
+        journal.dues[0].dropped = vec![at(80), at(90)];
+        journal.write(&mut key.rows, now(90));
+        key.check_in(&hourly(90), Stage::Granted(Token(1)), 90);
+        assert_eq!(key.state(90).job.journal.dues[0].dropped, [at(80)]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use super::evidence::Advice;
 use super::remarks::Mismatch;
-use crate::records::journal::Conflict;
+use crate::records::journal::CommandDifference;
 
 impl<'a> Advice<'a> {
     /// Returns the most important mismatch that has recurred or is current.
@@ -45,17 +45,17 @@ impl<'a> Advice<'a> {
         self.clock_mismatch()
     }
 
-    /// Returns the conflict of the last two due times. For the latest, the other job may not have
+    /// Returns the difference of the last two due times. For the latest, the other job may not have
     /// started yet.
-    pub(super) fn current_conflict(&self) -> Option<&'a Conflict> {
-        let conflict = self.job.journal.conflict.as_ref()?;
+    pub(super) fn current_difference(&self) -> Option<&'a CommandDifference> {
+        let difference = self.job.journal.command_difference.as_ref()?;
         let mut last_two = self.job.journal.dues.iter().rev().take(2);
-        let is_current = last_two.any(|record| record.stamp.at == conflict.last);
-        is_current.then_some(conflict)
+        let is_current = last_two.any(|record| record.stamp.at == difference.last);
+        is_current.then_some(difference)
     }
 
     pub(super) fn two_jobs(&self) -> Option<Mismatch> {
-        let jobs = self.current_conflict()?.jobs.clone()?;
+        let jobs = self.current_difference()?.jobs.clone()?;
         Some(Mismatch::Jobs(Box::new(jobs)))
     }
 }

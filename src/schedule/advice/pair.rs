@@ -2,7 +2,7 @@
 
 use super::evidence::Observer;
 use crate::records::journal::RunRecord;
-use crate::records::origins::Runner;
+use crate::records::origins::RunOrigin;
 use crate::records::{JobIdentity, Origin};
 use crate::schedule::decision::due::{Due, HOUR};
 
@@ -84,7 +84,7 @@ impl Observer<'_> {
         {
             self.evidence.origins.other_line = Some((last.line, last.origin.machine));
         }
-        self.evidence.origins.runner = due.origin.map(|origin| Runner {
+        self.evidence.origins.runner = due.origin.map(|origin| RunOrigin {
             origin,
             job: due.job.checksum(),
             line,

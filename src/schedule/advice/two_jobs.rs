@@ -1,7 +1,7 @@
 //! Notices two jobs under one key, of which only one runs at each due time.
 //!
 //! Two different commands are not yet two jobs: during a deployment, hosts have different versions
-//! of one job. So the journal first records a [`Conflict`], and it is reported only once it is
+//! of one job. So the journal first records a [`CommandDifference`], and it is reported only once it is
 //! certain. Version 0.2.1 reads that verdict too, and so does not contradict it.
 //!
 //! | the start and the run have | verdict |
@@ -16,7 +16,7 @@ use super::pair::Pair;
 use super::recent::LONGEST_DEPLOYMENT;
 use super::remarks::Mismatch;
 use crate::records::JobIdentity;
-use crate::records::journal::{CONFLICT_IDS_MAX, Conflict};
+use crate::records::journal::{COMMAND_IDS_MAX, CommandDifference};
 use crate::records::variants::Suspicion;
 use crate::schedule::decision::due::{Due, MINUTE};
 
@@ -24,7 +24,7 @@ impl Observer<'_> {
     /// Looks at a start that another run serves, and records what their commands show.
     ///
     /// Returns the mismatch if this start is the one to report it: the first of its due time for
-    /// which the conflict is certain.
+    /// which the difference is certain.
     pub(super) fn check_for_two_jobs(&mut self, due: &Due) -> Option<Mismatch> {
         let pair = self.pair(due)?;
         // A person may run any command under the key.
@@ -32,13 +32,13 @@ impl Observer<'_> {
             return None;
         }
         if let Some(other_job) = self.prove_two_jobs(&pair) {
-            return self.record_conflict(&pair, other_job, true);
+            return self.record_difference(&pair, other_job, true);
         }
         // The ids ignore dates.
         if pair.has_one_command() || pair.are_variants() || pair.run.job.id == due.job.id {
             return None;
         }
-        self.record_conflict(&pair, due.job.clone(), false)
+        self.record_difference(&pair, due.job.clone(), false)
     }
 
     /// Looks at a start that another run serves, and follows their commands if they are variants.
@@ -65,62 +65,62 @@ impl Observer<'_> {
             && !pair.run.manual
             && let Some(other_job) = self.prove_two_jobs(&pair)
         {
-            self.record_conflict(&pair, other_job, true);
+            self.record_difference(&pair, other_job, true);
         }
     }
 
-    fn record_conflict(
+    fn record_difference(
         &mut self,
         pair: &Pair<'_>,
         other_job: JobIdentity,
         is_proven: bool,
     ) -> Option<Mismatch> {
         let run = &pair.run;
-        let mut conflict = match self.continued_conflict(pair) {
-            Some(conflict) => conflict.clone(),
-            None => Conflict {
+        let mut difference = match self.continued_difference(pair) {
+            Some(difference) => difference.clone(),
+            None => CommandDifference {
                 first: run.due,
-                ..Conflict::default()
+                ..CommandDifference::default()
             },
         };
-        // A conflict names its two jobs only once it is certain.
-        let was_certain = conflict.jobs.is_some();
-        let is_certain = is_proven || was_certain || are_two_jobs(pair, &conflict);
-        let is_reported_for_due_time = was_certain && conflict.last == run.due;
-        // The conflict has room for only a few ids, so an unknown one does not end it.
+        // A difference names its two jobs only once it is certain.
+        let was_certain = difference.jobs.is_some();
+        let is_certain = is_proven || was_certain || are_two_jobs(pair, &difference);
+        let is_reported_for_due_time = was_certain && difference.last == run.due;
+        // The difference has room for only a few ids, so an unknown one does not end it.
         if !is_certain && self.advice().two_jobs().is_some() {
             return None;
         }
 
-        conflict.add(&run.job);
-        conflict.add(&other_job);
-        conflict.last = run.due;
+        difference.add(&run.job);
+        difference.add(&other_job);
+        difference.last = run.due;
         let mut mismatch = None;
         if is_certain && !is_reported_for_due_time {
             let jobs = [run.job.clone(), other_job];
-            conflict.jobs = Some(jobs.clone());
+            difference.jobs = Some(jobs.clone());
             mismatch = Some(Mismatch::Jobs(Box::new(jobs)));
         }
-        self.job.journal.conflict = Some(conflict);
+        self.job.journal.command_difference = Some(difference);
         mismatch
     }
 
-    /// Returns the recorded conflict, if the one within a pair is a part of it.
-    fn continued_conflict(&self, pair: &Pair<'_>) -> Option<&Conflict> {
+    /// Returns the recorded difference, if the one within a pair is a part of it.
+    fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
         let (skipped, run) = (&pair.due.job, &pair.run);
-        let conflict = self.job.journal.conflict.as_ref()?;
-        let same_due_time = conflict.last == run.due;
-        let same_commands = conflict.includes(skipped) && conflict.includes(&run.job);
-        // Between hosts, a conflict that has paused is taken for another deployment.
-        let is_recent = self.advice().current_conflict().is_some();
+        let difference = self.job.journal.command_difference.as_ref()?;
+        let same_due_time = difference.last == run.due;
+        let same_commands = difference.includes(skipped) && difference.includes(&run.job);
+        // Between hosts, a difference that has paused is taken for another deployment.
+        let is_recent = self.advice().current_difference().is_some();
         let comes_again = same_commands && (pair.has_one_host() || is_recent);
-        (same_due_time || comes_again).then_some(conflict)
+        (same_due_time || comes_again).then_some(difference)
     }
 }
 
-/// Returns whether a start and the run that serves it cannot be versions of one job. `conflict` is
+/// Returns whether a start and the run that serves it cannot be versions of one job. `difference` is
 /// what was known before this start.
-fn are_two_jobs(pair: &Pair<'_>, conflict: &Conflict) -> bool {
+fn are_two_jobs(pair: &Pair<'_>, difference: &CommandDifference) -> bool {
     let Pair { due, run, .. } = pair;
     let skipped = &due.job;
     let other_schema = skipped.schema != run.job.schema;
@@ -130,20 +130,20 @@ fn are_two_jobs(pair: &Pair<'_>, conflict: &Conflict) -> bool {
     let two_lines_on_one_host = same_host && started_together && !pair.has_one_program();
 
     // One host has only one version at a time, so there a second due time is proof enough.
-    let same_commands = conflict.includes(skipped) && conflict.includes(&run.job);
-    let age = run.due.since(conflict.first);
+    let same_commands = difference.includes(skipped) && difference.includes(&run.job);
+    let age = run.due.since(difference.first);
     let outlasts_a_deployment = age >= LONGEST_DEPLOYMENT || (same_host && !age.is_zero());
 
     other_schema || two_lines_on_one_host || (same_commands && outlasts_a_deployment)
 }
 
-impl Conflict {
+impl CommandDifference {
     fn includes(&self, job: &JobIdentity) -> bool {
         self.ids.contains(&job.id)
     }
 
     fn add(&mut self, job: &JobIdentity) {
-        if !self.includes(job) && self.ids.len() < CONFLICT_IDS_MAX {
+        if !self.includes(job) && self.ids.len() < COMMAND_IDS_MAX {
             self.ids.push(job.id);
         }
     }
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_command_is_no_conflict() {
+    fn the_same_command_is_no_difference() {
         let mut key = TestKey::default();
         assert!(!is_reported_for_due_time(
             &mut key,
@@ -171,7 +171,7 @@ mod tests {
             "report --old",
             60
         ));
-        assert_eq!(key.state(60).job.journal.conflict, None);
+        assert_eq!(key.state(60).job.journal.command_difference, None);
     }
 
     #[test]
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_conflict_between_hosts_begins_anew_after_a_pause() {
+    fn a_difference_between_hosts_begins_anew_after_a_pause() {
         let mut key = TestKey::default();
         assert!(!is_reported_for_due_time(&mut key, "web-2", "export", 60));
         key.run(&start("web-1", "report --old", 120), 0);
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_by_a_person_is_no_conflict() {
+    fn a_run_by_a_person_is_no_difference() {
         let mut key = TestKey::default();
         let mut by_hand = start("web-1", "repair", 60);
         by_hand.attended = true;

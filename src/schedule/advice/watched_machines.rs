@@ -5,10 +5,10 @@
 //! the run, and until a due time passes at which it does not.
 
 use super::pair::Pair;
-use crate::records::origins::{Start, WATCHED_MAX, Watch, WatchedMachine};
+use crate::records::origins::{Start, WATCHED_MAX, WatchList, WatchedMachine};
 use crate::system::moment::HostTime;
 
-impl Watch {
+impl WatchList {
     /// Records a start if it `differs` or its machine is watched. Returns that machine's first
     /// recorded start for the due time, which may be this one.
     pub(super) fn note(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {

@@ -29,7 +29,8 @@ pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
 #[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub enum Every {
-    /// Once per interval. Intervals are not aligned, so each invocation is its own due time.
+    /// Once per interval. Intervals are not aligned, so each invocation is its own due time, and a
+    /// success covers the invocations of the next half interval.
     Interval(Duration),
     /// At the times of a cron expression.
     Calendar(Calendar),
@@ -77,7 +78,7 @@ pub struct Due {
     pub(crate) attended: bool,
     /// Whether it makes up for a due time that may have passed while the host was off.
     pub(crate) catches_up: bool,
-    /// How many runs may fail for one due time.
+    /// How many runs may fail for one due time. The first run whose host dies is not counted.
     pub(crate) tries: Option<u16>,
     /// The value of `--grace`.
     pub(crate) grace: Option<Duration>,

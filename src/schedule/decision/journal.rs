@@ -149,13 +149,4 @@ mod tests {
         journal.begin_run(&start("web-1", "report", 60), Token(1));
         assert_eq!(journal, before);
     }
-
-    #[test]
-    fn a_start_that_takes_over_no_longer_counts_as_dropped() {
-        let late = hourly(90);
-        let mut journal = Journal::default();
-        journal.record_or_add(&late).dropped = vec![at(80), at(90)];
-        journal.begin_run(&late, Token(2));
-        assert_eq!(journal.dues[0].dropped, [at(80)]);
-    }
 }

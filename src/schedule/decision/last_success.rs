@@ -57,7 +57,8 @@ impl Row {
     }
 }
 
-/// Records the end of a job in its key's schedule. Any success counts, even an unscheduled one.
+/// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes the
+/// last success. An unscheduled one settles only a due time that a scheduled run has already tried.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let stored_period = ScheduleRow::read(rows).map(|row| row.period());
     let Some(period) = entry.every.or(stored_period) else {

@@ -3,20 +3,20 @@
 //!
 //! Every host's scheduler starts the job. Each start *checks in* with the store on arrival, while it
 //! waits, and once more after it has been granted the lock. It runs the job if that last check-in
-//! finds no [`SkipReason`](skip_reason::SkipReason). A run records its end before it releases the lock, so the lock protects
-//! this decision like any other data.
+//! finds no [`SkipReason`](skip_reason::SkipReason). A run records its end before it releases the
+//! lock, so the lock protects this decision like any other data.
 //!
 //! Read the files in this order:
 //!
 //! | file | says |
 //! |---|---|
 //! | `decide.rs` | how a check-in is answered |
-//! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
-//! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
+//! | `job.rs` | the stored facts that the others read |
 //! | `skip_reason.rs` | what makes a run needless: a success, no try left, or another run |
 //! | `note.rs`, `journal.rs`, `last_success.rs` | what runs record for that: ends, beginnings, and any success |
+//! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
+//! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
-//! | `job.rs` | the stored facts that all of them read |
 
 pub(super) mod calendar;
 pub(super) mod clock;

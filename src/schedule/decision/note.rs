@@ -57,8 +57,9 @@ impl ScheduledJob {
     }
 }
 
-/// Returns whether a failed run counts against the tries of its due time. A missing command or a
-/// shutdown is the host's fault, and a person may try as often as they like.
+/// Returns whether a failed run counts against the tries of its due time. It does if the job itself
+/// has exited, died of a signal or run out of time, whoever caused that. A missing command or a lost
+/// lease is the host's fault, and a person may try as often as they like.
 fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
     let is_fault_of_job = matches!(
         entry.ending,

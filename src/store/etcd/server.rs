@@ -10,7 +10,7 @@ use super::json::{Body, KeyValue, encoded};
 use super::txn::{LeaseAction, action, txn};
 use super::{error, keys, watch};
 use crate::lock::{Key, Owner};
-use crate::store::kv::{Basis, Change, Changed, Countdown, KvBackend, Snapshot};
+use crate::store::kv::{Basis, CellChange, Changed, Countdown, KvBackend, Snapshot};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 
@@ -62,7 +62,7 @@ impl EtcdBackend {
         Ok(kept.is_some_and(|kept| kept.ttl > 0))
     }
 
-    fn commit(&mut self, snapshot: &Snapshot, changes: &[Change], reuse: bool) -> Result<Body> {
+    fn commit(&mut self, snapshot: &Snapshot, changes: &[CellChange], reuse: bool) -> Result<Body> {
         let mut leased = Vec::new();
         for change in changes {
             leased.push((change, self.lease(action(change, snapshot), reuse)?));
@@ -87,9 +87,9 @@ impl KvBackend for EtcdBackend {
         Some(&mut self.0.dialer)
     }
 
-    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
         // A new lease costs the server more than a read, so none is requested needlessly.
-        let needed = if changes.iter().any(Change::grants) {
+        let needed = if changes.iter().any(CellChange::grants) {
             Basis::Current
         } else {
             Basis::Remembered

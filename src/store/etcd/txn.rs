@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::json::encoded;
 use super::keys;
 use crate::lock::to_millis;
-use crate::store::kv::{Change, Countdown, Mutation, Name, Snapshot};
+use crate::store::kv::{CellChange, Countdown, Mutation, Name, Snapshot};
 
 /// What a change does to the etcd lease of its cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub(super) enum LeaseAction {
 }
 
 /// Returns the action for a change. A new holder never shares the lease of an old one.
-pub(super) fn action(change: &Change, snapshot: &Snapshot) -> LeaseAction {
+pub(super) fn action(change: &CellChange, snapshot: &Snapshot) -> LeaseAction {
     let lasts = match change.name {
         Name::Waiter(_) => change.keep,
         Name::Slot(_) => change.lease,
@@ -41,7 +41,7 @@ pub(super) fn action(change: &Change, snapshot: &Snapshot) -> LeaseAction {
 pub(super) fn txn(
     snapshot: &Snapshot,
     now: i64,
-    changes: &[(&Change, Option<Countdown>)],
+    changes: &[(&CellChange, Option<Countdown>)],
 ) -> Value {
     let mut compare = Vec::new();
     let mut success = Vec::new();
@@ -100,8 +100,8 @@ mod tests {
         keys::read(&pairs, 300).remove(0)
     }
 
-    fn change(to: Mutation, lease: Option<u64>) -> Change {
-        Change {
+    fn change(to: Mutation, lease: Option<u64>) -> CellChange {
+        CellChange {
             name: Name::Slot(0),
             expected: Some(6),
             to,

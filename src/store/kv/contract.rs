@@ -21,13 +21,13 @@ pub(crate) trait KvBackend: Debug + Send {
     /// Makes all changes to the key of `snapshot`, or none: if a cell is not as expected, if the
     /// snapshot is too old to rely on, or if a lease is to be granted while the server is
     /// [closed](Snapshot::closed). Without changes, it reads the key.
-    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed>;
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed>;
 
     /// Returns up to `limit` keys after this one, in the order of their bytes. Fewer
     /// mean that there are no more.
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;
 
-    /// Sleeps until the key may be free and it is this waiter's turn, or for `limit`.
+    /// Sleeps until the key may be free and this waiter is first, or for `limit`.
     fn sleep(&mut self, snapshot: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()>;
 
     /// See [`Store::time`](crate::store::Store::time).
@@ -152,7 +152,7 @@ impl Snapshot {
     }
 
     /// Returns whether all cells are as the changes expect.
-    pub(crate) fn fits(&self, changes: &[Change]) -> bool {
+    pub(crate) fn fits(&self, changes: &[CellChange]) -> bool {
         let version = |name| self.cell(name).map(|cell| cell.version);
         changes.iter().all(|one| version(&one.name) == one.expected)
     }
@@ -170,7 +170,7 @@ pub(crate) type Changed = (bool, Snapshot);
 
 /// A change of one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Change {
+pub(crate) struct CellChange {
     pub(crate) name: Name,
     /// The version that the cell must have. `None` if there must be no such cell.
     pub(crate) expected: Option<u64>,
@@ -182,7 +182,7 @@ pub(crate) struct Change {
     pub(crate) lease: Option<Duration>,
 }
 
-impl Change {
+impl CellChange {
     pub(crate) fn grants(&self) -> bool {
         matches!(self.to, Mutation::Granted(_))
     }

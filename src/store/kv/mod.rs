@@ -29,7 +29,7 @@ mod store;
 mod tests;
 
 pub(super) use contract::{
-    Basis, Cell, Change, Changed, Countdown, KvBackend, Mutation, Name, Snapshot,
+    Basis, Cell, CellChange, Changed, Countdown, KvBackend, Mutation, Name, Snapshot,
 };
 pub(super) use quorum::Quorum;
 pub(super) use store::KvStore;

@@ -26,7 +26,7 @@ use crate::schedule::ScheduleState;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::finding::PERSISTENCE;
 use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
+use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Released, Renewed, Result,
     Revive, RunContext, StoreError, Swept, Waited,
@@ -550,22 +550,17 @@ impl<C: KvBackend> Admin for Quorum<C> {
     }
 }
 
-impl<C: KvBackend> Connection for Quorum<C> {
+impl<C: KvBackend> Link for Quorum<C> {
     fn prepare(&mut self) {}
 
     fn rest(&mut self) {}
 
     fn forget_refusals(&mut self) {
-        self.servers
-            .iter_mut()
-            .for_each(Connection::forget_refusals);
+        self.servers.iter_mut().for_each(Link::forget_refusals);
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        let mut connected = self
-            .servers
-            .iter_mut()
-            .find_map(Connection::take_connected)?;
+        let mut connected = self.servers.iter_mut().find_map(Link::take_connected)?;
         connected.advice = self.advice.take().or(connected.advice);
         Some(connected)
     }
@@ -575,7 +570,7 @@ impl<C: KvBackend> Connection for Quorum<C> {
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        let each = self.servers.iter().filter_map(Connection::canceller);
+        let each = self.servers.iter().filter_map(Link::canceller);
         Some(Box::new(each.collect::<Vec<_>>()))
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::contract::{Cell, Change, Mutation, Name, Snapshot};
+use super::contract::{Cell, CellChange, Mutation, Name, Snapshot};
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
     Claimant, Grant, Holder, Kind, Now, Owner, Phase, Revocation, Row, Token, Waiter,
@@ -224,7 +224,7 @@ impl Snapshot {
     }
 
     /// Returns the changes that turn the slots into these rows.
-    pub(super) fn changes(&self, rows: &Rows) -> Vec<Change> {
+    pub(super) fn changes(&self, rows: &Rows) -> Vec<CellChange> {
         let before = self.rows();
         let gone = before.keys().filter(|slot| !rows.contains_key(slot));
         let gone = gone.map(|slot| self.to(Name::Slot(*slot), Mutation::Removed, None));
@@ -241,7 +241,7 @@ impl Snapshot {
             };
             let is_lease = matches!(row.phase, Phase::Held | Phase::Revoked);
             let left = millis(row.expires_at.saturating_sub(self.now));
-            Change {
+            CellChange {
                 lease: is_lease.then_some(left),
                 ..self.to(Name::Slot(*slot), to, self.retention(row))
             }
@@ -258,7 +258,7 @@ impl Snapshot {
     }
 
     /// Returns the change that adds a waiter to the queue, or keeps it there.
-    pub(super) fn enqueue(&self, waiter: &Waiter, sleeps: Duration) -> Change {
+    pub(super) fn enqueue(&self, waiter: &Waiter, sleeps: Duration) -> CellChange {
         let name = Name::Waiter(waiter.id.clone());
         let known = self.cell(&name).map(WaiterRecord::of);
         let text = text(&WaiterRecord {
@@ -276,7 +276,7 @@ impl Snapshot {
     }
 
     /// Returns the changes that remove these waiters.
-    pub(super) fn without(&self, waiters: &[Owner]) -> Vec<Change> {
+    pub(super) fn without(&self, waiters: &[Owner]) -> Vec<CellChange> {
         let names = waiters.iter().map(|id| Name::Waiter(id.clone()));
         let known = names.filter(|name| self.cell(name).is_some());
         known
@@ -287,7 +287,7 @@ impl Snapshot {
     /// Returns the changes that remove the `overtaken` waiters whose cells are still the same. A
     /// live one has woken and renewed its cell since. A dead one would swallow each wake-up until
     /// it is forgotten.
-    pub(super) fn without_dead(&self, overtaken: &[Cell]) -> Vec<Change> {
+    pub(super) fn without_dead(&self, overtaken: &[Cell]) -> Vec<CellChange> {
         let is_unchanged = |old: &&Cell| {
             let now = self.cell(&old.name);
             now.is_some_and(|now| now.version == old.version)
@@ -296,8 +296,8 @@ impl Snapshot {
         overtaken.iter().filter(is_unchanged).map(removal).collect()
     }
 
-    pub(super) fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> Change {
-        Change {
+    pub(super) fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> CellChange {
+        CellChange {
             expected: self.cell(&name).map(|cell| cell.version),
             name,
             to,

@@ -1,6 +1,6 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
-use super::contract::{Change, Mutation, Name, Snapshot};
+use super::contract::{CellChange, Mutation, Name, Snapshot};
 use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOTS};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
@@ -60,7 +60,7 @@ impl RecordKind {
 
     /// Returns the changes that give a server the state of `source`, if that is later than its own.
     /// The cells keep their times, from which the last success is read.
-    pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<Change> {
+    pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<CellChange> {
         // Between equals, a missing success was removed on purpose, as by `force-release`.
         if self.progress(source) <= self.progress(target) {
             return Vec::new();

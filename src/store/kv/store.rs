@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, Cell, Change, KvBackend, Snapshot};
+use super::contract::{Basis, Cell, CellChange, KvBackend, Snapshot};
 use super::record::UNKNOWN;
 use super::state::RecordKind;
 use crate::lock::rules::Rows;
@@ -13,7 +13,7 @@ use crate::lock::{
 use crate::records::{Ledger, Mark};
 use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
+use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
     Result, Revive, RunContext, SWEEP, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
@@ -105,7 +105,7 @@ impl<C: KvBackend> KvStore<C> {
     fn decide<T>(
         &mut self,
         key: &Key,
-        decide: impl Fn(&Snapshot) -> (T, Vec<Change>),
+        decide: impl Fn(&Snapshot) -> (T, Vec<CellChange>),
     ) -> Result<(T, Snapshot)> {
         for _ in 0..ATTEMPTS {
             let snapshot = self.remembered(key);
@@ -555,7 +555,7 @@ impl<C: KvBackend> Admin for KvStore<C> {
     }
 }
 
-impl<C: KvBackend> Connection for KvStore<C> {
+impl<C: KvBackend> Link for KvStore<C> {
     fn prepare(&mut self) {}
 
     fn rest(&mut self) {}

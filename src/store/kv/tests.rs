@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::contract::{Cell, Change, Changed, Countdown, KvBackend, Mutation, Snapshot};
+use super::contract::{Cell, CellChange, Changed, Countdown, KvBackend, Mutation, Snapshot};
 use super::quorum::Quorum;
 use super::store::KvStore;
 use crate::lock::{
@@ -81,7 +81,7 @@ impl FakeServer {
         }
     }
 
-    fn fits(&self, key: &str, changes: &[Change]) -> bool {
+    fn fits(&self, key: &str, changes: &[CellChange]) -> bool {
         let snapshot = self.seen(key);
         changes.iter().all(|change| {
             let cell = snapshot.cells.iter().find(|cell| cell.name == change.name);
@@ -95,7 +95,7 @@ impl FakeServer {
         })
     }
 
-    fn make(&mut self, key: &str, change: &Change) {
+    fn make(&mut self, key: &str, change: &CellChange) {
         let lost = match &change.to {
             Mutation::Restored(_, mark, _) => *mark,
             _ => 0,
@@ -140,7 +140,7 @@ impl KvBackend for FakeBackend {
     fn change(
         &mut self,
         Snapshot { key, .. }: &Snapshot,
-        changes: &[Change],
+        changes: &[CellChange],
     ) -> Result<Changed, StoreError> {
         let mut server = self.server();
         server.exchanges += 1;

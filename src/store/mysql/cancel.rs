@@ -13,13 +13,13 @@ use crate::system::clock;
 
 /// What a client shares with its cancellers.
 #[derive(Debug, Default)]
-pub(super) struct Activity {
+pub(super) struct PacketInFlight {
     /// The last packet of the open connection.
     packet: Mutex<Option<Arc<SentPacket>>>,
     is_cancelled: AtomicBool,
 }
 
-impl Activity {
+impl PacketInFlight {
     /// Announces a packet before it is sent.
     pub(super) fn announce(&self, open: &Connection, text: &str) -> Arc<SentPacket> {
         let packet = Arc::new(SentPacket::new(open.peer.clone(), open.number, text));
@@ -98,7 +98,7 @@ impl SentPacket {
 pub(super) struct ClientCanceller {
     pub(super) database: Database,
     pub(super) limit: Duration,
-    pub(super) activity: Arc<Activity>,
+    pub(super) activity: Arc<PacketInFlight>,
 }
 
 /// How long the client waits for a statement that continues after the KILL: most of the

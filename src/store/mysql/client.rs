@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cancel::{Activity, ClientCanceller};
+use super::cancel::{ClientCanceller, PacketInFlight};
 use super::connect;
 use super::database::Database;
 use super::error::{self, Recovery};
@@ -35,7 +35,7 @@ pub(super) struct ReconnectingClient {
     pub(super) has_reliable_transactions: Option<bool>,
     /// What the packets need of a member of a group, for the time being.
     need: GroupNeed,
-    activity: Arc<Activity>,
+    activity: Arc<PacketInFlight>,
 }
 
 impl fmt::Display for ReconnectingClient {

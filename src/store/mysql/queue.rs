@@ -6,7 +6,7 @@
 //! there.
 //!
 //! The server cannot wake a waiter that has no connection. A waiter on the same host does
-//! that when its own turn comes, which costs nothing while the queue stands still.
+//! that when it is first itself, which costs nothing while the queue stands still.
 
 use std::time::Duration;
 
@@ -78,7 +78,7 @@ impl QueueView {
         (self.connections / 2).clamp(2, CONNECTED)
     }
 
-    /// Returns whether there may be waiters without a connection by this one's turn.
+    /// Returns whether there may be waiters without a connection by the time this one is first.
     fn is_crowded(&self) -> bool {
         !self.has_room || self.place.waiting > self.front() / 2
     }

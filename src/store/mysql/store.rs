@@ -17,7 +17,7 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation,
     SCHEDULE_SLOT, Ttl, Waiter,
 };
-use crate::store::parts::{Admin, Connection, Locks, Waiters};
+use crate::store::parts::{Admin, Link, Locks, Waiters};
 use crate::store::sql::{
     self, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, StatementResult,
     Tables, holders, read_row,
@@ -270,7 +270,7 @@ impl Admin for MysqlStore {
     }
 }
 
-impl Connection for MysqlStore {
+impl Link for MysqlStore {
     fn prepare(&mut self) {
         // The second lock connects first, and would repeat a failed login.
         if self.row_lock.is_none() {

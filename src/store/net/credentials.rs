@@ -136,9 +136,9 @@ impl Keyring {
 
 /// The credentials that the hosts of a server have refused lately. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Refusals(Arc<Mutex<Vec<Refusal>>>);
+pub(super) struct RefusedLogins(Arc<Mutex<Vec<RefusedLogin>>>);
 
-struct Refusal {
+struct RefusedLogin {
     credentials: Credentials,
     peer: String,
     at: Tick,
@@ -149,7 +149,7 @@ struct Refusal {
 
 /// Whether to send some credentials to a peer.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum PasswordStatus {
     Untried,
     /// They were refused while others worked. If those are refused now, the server may have caught
     /// up with the files.
@@ -158,28 +158,28 @@ pub(super) enum Standing {
     Resting(String),
 }
 
-impl Refusals {
-    pub(super) fn standing(&self, credentials: &Credentials, peer: &Peer) -> Standing {
+impl RefusedLogins {
+    pub(super) fn standing(&self, credentials: &Credentials, peer: &Peer) -> PasswordStatus {
         let peer = peer.to_string();
         let all = self.current();
-        let (earlier, in_a_row): (Vec<&Refusal>, Vec<&Refusal>) = all
+        let (earlier, in_a_row): (Vec<&RefusedLogin>, Vec<&RefusedLogin>) = all
             .iter()
             .filter(|it| it.peer == peer)
             .partition(|it| it.has_login_followed);
-        let is_same = |refusal: &&&Refusal| refusal.credentials == *credentials;
+        let is_same = |refusal: &&&RefusedLogin| refusal.credentials == *credentials;
         match in_a_row
             .iter()
             .find(is_same)
             .or(in_a_row.get(REFUSALS_MAX - 1))
         {
-            Some(refusal) => Standing::Resting(refusal.text.clone()),
-            None if earlier.iter().any(|it| is_same(&it)) => Standing::SecondChoice,
-            None => Standing::Untried,
+            Some(refusal) => PasswordStatus::Resting(refusal.text.clone()),
+            None if earlier.iter().any(|it| is_same(&it)) => PasswordStatus::SecondChoice,
+            None => PasswordStatus::Untried,
         }
     }
 
     pub(super) fn note(&self, credentials: &Credentials, peer: &Peer, text: &str) {
-        self.current().push(Refusal {
+        self.current().push(RefusedLogin {
             credentials: credentials.clone(),
             peer: peer.to_string(),
             at: clock::now(),
@@ -202,7 +202,7 @@ impl Refusals {
         self.current().clear();
     }
 
-    fn current(&self) -> MutexGuard<'_, Vec<Refusal>> {
+    fn current(&self) -> MutexGuard<'_, Vec<RefusedLogin>> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|refusal| clock::now() - refusal.at < REST_AFTER_REFUSAL);
         all

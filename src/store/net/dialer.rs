@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
-use super::credentials::{Candidates, Standing};
+use super::credentials::{Candidates, PasswordStatus};
 use super::error::{self, Failure, FailureKind};
 use super::server::Server;
 use super::server_address::{Peer, ServerAddress};
@@ -280,10 +280,10 @@ impl Dialer {
     ) -> Result<T, Failure> {
         let refusals = &self.server.refusals;
         let mut order = Vec::from_iter(&candidates.all);
-        order.sort_by_key(|it| refusals.standing(it, peer) == Standing::SecondChoice);
+        order.sort_by_key(|it| refusals.standing(it, peer) == PasswordStatus::SecondChoice);
         let mut refusal = None;
         for credentials in order {
-            if let Standing::Resting(text) = refusals.standing(credentials, peer) {
+            if let PasswordStatus::Resting(text) = refusals.standing(credentials, peer) {
                 refusal = refusal.or(Some(text));
                 continue;
             }
@@ -327,9 +327,9 @@ impl Dialer {
         let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
         let mut last = Failure::from(error::at_connect(server, &io::ErrorKind::TimedOut.into()));
         let mut refusals = Vec::new();
-        for turn in 0..hosts.len() {
-            let index = (self.host + turn) % hosts.len();
-            let later_hosts = hosts.len() - turn - 1;
+        for offset in 0..hosts.len() {
+            let index = (self.host + offset) % hosts.len();
+            let later_hosts = hosts.len() - offset - 1;
             let host = &hosts[index];
             let addresses = match look_up(host, share(later_hosts)) {
                 Ok(addresses) => addresses,

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::credentials::{Credentials, Keyring, Refusals};
+use super::credentials::{Credentials, Keyring, RefusedLogins};
 use super::server_address::{Peer, ServerAddress};
 use super::url::UrlSyntax;
 use crate::lock::Grant;
@@ -26,7 +26,7 @@ pub(crate) struct Server {
     pub(crate) per_host: Passwords,
     pub(super) keyring: Keyring,
     /// Shared by all connections of one store.
-    pub(super) refusals: Refusals,
+    pub(super) refusals: RefusedLogins,
     /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.
     pub(crate) is_examined: bool,
     last_login: Arc<Mutex<Option<Range<Tick>>>>,
@@ -48,7 +48,7 @@ impl Server {
             password: text(Field::Password).map(Secret::new),
             per_host: fields.passwords.clone(),
             keyring: Keyring::new(fields),
-            refusals: Refusals::default(),
+            refusals: RefusedLogins::default(),
             is_examined: false,
             last_login: Arc::default(),
         })
@@ -169,7 +169,7 @@ impl fmt::Debug for ServerEndpoint {
 impl Endpoint for ServerEndpoint {
     fn open(&self, limits: Limits) -> Box<dyn Store> {
         let server = Server {
-            refusals: Refusals::default(),
+            refusals: RefusedLogins::default(),
             ..self.server.clone()
         };
         (self.open)(server, limits)

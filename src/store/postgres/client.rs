@@ -251,12 +251,12 @@ impl SqlClient for ReconnectingClient {
 /// The state that a client shares with its cancellers.
 #[derive(Debug, Default)]
 struct SharedActivity {
-    activity: Mutex<Activity>,
+    activity: Mutex<CancelState>,
     cancelled: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct Activity {
+struct CancelState {
     /// The session that is executing a packet. Each packet has its own allocation.
     running: Option<Arc<SessionKey>>,
     /// Permanent, because the cancellation may come before the pause.
@@ -264,12 +264,12 @@ struct Activity {
 }
 
 impl SharedActivity {
-    fn lock(&self) -> MutexGuard<'_, Activity> {
+    fn lock(&self) -> MutexGuard<'_, CancelState> {
         self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn pause(&self, limit: Duration) -> Woken {
-        let goes_on = |activity: &mut Activity| !activity.is_cancelled;
+        let goes_on = |activity: &mut CancelState| !activity.is_cancelled;
         let activity = self.lock();
         match self.cancelled.wait_timeout_while(activity, limit, goes_on) {
             Ok((_, wait)) if wait.timed_out() => Woken::TimedOut,

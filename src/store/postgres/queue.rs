@@ -18,7 +18,7 @@ use crate::system::clock::{self, Tick};
 use crate::system::wake_socket::WakeSocket;
 
 /// How long those ahead have to take a free slot. A waiter without a connection may pause for
-/// longer, and then misses its turn.
+/// longer, and then loses its place.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// How many of a key's waiters keep a connection.
@@ -44,7 +44,7 @@ pub(super) struct Queue {
     is_far: bool,
     /// Whether its last wait failed or timed out. The caller then takes what it finds free,
     /// which may be a slot that is being handed to the first waiter.
-    is_out_of_turn: bool,
+    may_jump_the_queue: bool,
     /// A free slot that nobody has taken, and since when.
     opening: Option<(Opening, Tick)>,
     /// The opening last reported to the caller, who may want another slot.
@@ -124,9 +124,9 @@ impl Queue {
     /// Notes the requested lease. If it yields, returns the condition that others wait.
     pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
         self.terms = request.terms;
-        let was_out_of_turn = std::mem::take(&mut self.is_out_of_turn);
+        let may_jump_the_queue = std::mem::take(&mut self.may_jump_the_queue);
         let was_unreadable = std::mem::take(&mut self.is_unreadable);
-        let yields = request.yields || was_out_of_turn;
+        let yields = request.yields || may_jump_the_queue;
         if !yields || was_unreadable || !self.is_ordered {
             return None;
         }
@@ -156,7 +156,7 @@ impl Queue {
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
-        self.is_out_of_turn = false;
+        self.may_jump_the_queue = false;
         match self.wait_in_line(client, waiter, limit) {
             // An account without the privilege waits unseen.
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
@@ -167,7 +167,7 @@ impl Queue {
                 })
             }
             Err(error) => {
-                self.is_out_of_turn = true;
+                self.may_jump_the_queue = true;
                 Err(error)
             }
             Ok(waited) => Ok(waited),
@@ -236,7 +236,7 @@ impl Queue {
                 let yields = self
                     .opening
                     .is_some_and(|(opening, _)| opening.ahead >= opening.free);
-                self.is_out_of_turn = !yields;
+                self.may_jump_the_queue = !yields;
                 return answer(if yields { Turn::Far } else { Turn::Look });
             }
             if let Woken::Cancelled = client.sleep(view.pause(listens).min(left))? {

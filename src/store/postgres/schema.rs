@@ -320,7 +320,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
     for steps in columns.chunks(1).chain(objects.chunks(usize::MAX)) {
         let mut packet = Packet::default();
         // IF NOT EXISTS does not see what others are creating. The number is "dblock" in ASCII.
-        let turn = packet.push("SELECT pg_advisory_xact_lock(110373888811883)");
+        let exclusion = packet.push("SELECT pg_advisory_xact_lock(110373888811883)");
         // Locking any table makes the session refresh its cache of the catalog.
         packet.push("SELECT FROM pg_namespace LIMIT 0");
         // A session that waits for a table blocks all later ones, including renewals.
@@ -328,7 +328,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         // An event trigger may name its own tables without a schema.
         packet.push("SET LOCAL search_path TO DEFAULT");
         packet.extend(steps.iter().map(|(_, statement)| statement.clone()));
-        match client.exchange(&packet).answer(turn) {
+        match client.exchange(&packet).answer(exclusion) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) if suffices => {
                 state = Initialized::Unchanged;
             }

@@ -12,7 +12,7 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, Token,
     Ttl, Waiter,
 };
-use crate::store::parts::{Admin, Connection, Locks, Waiters};
+use crate::store::parts::{Admin, Link, Locks, Waiters};
 use crate::store::sql::{
     self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
     StatementResult, Tables, holders, read_row,
@@ -228,12 +228,12 @@ impl PostgresStore {
         }
     }
 
-    /// Deletes old entries of a key, if it is this release's turn.
+    /// Deletes old entries of a key, in one of many releases.
     fn trim(&mut self, latest: &Entry) -> Result<()> {
         if !self.has_history {
             return Ok(());
         }
-        let Some(keep) = sql::turn_to_trim(self.state.retention) else {
+        let Some(keep) = sql::age_to_trim(self.state.retention) else {
             return Ok(());
         };
         let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
@@ -405,7 +405,7 @@ impl Admin for PostgresStore {
     }
 }
 
-impl Connection for PostgresStore {
+impl Link for PostgresStore {
     fn prepare(&mut self) {
         self.client.prepare();
     }

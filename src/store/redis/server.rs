@@ -9,7 +9,7 @@ use redis::{Cmd, FromRedisValue, Value, cmd};
 use super::health::{self, RedisOptions};
 use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
-use crate::store::kv::{Cell, Change, Changed, KvBackend, Mutation, Snapshot};
+use crate::store::kv::{Cell, CellChange, Changed, KvBackend, Mutation, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock;
@@ -116,7 +116,7 @@ impl RedisBackend {
     }
 
     /// Returns the call of `change.lua`, which describes its arguments.
-    fn script(&self, key: &Key, changes: &[Change]) -> Cmd {
+    fn script(&self, key: &Key, changes: &[CellChange]) -> Cmd {
         let mut script = cmd("EVAL");
         let options = self.options;
         script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
@@ -166,7 +166,7 @@ impl KvBackend for RedisBackend {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
         let needed = self.options.replicas;
         let leases = |to: &Mutation| {
             matches!(
@@ -197,7 +197,8 @@ impl KvBackend for RedisBackend {
             }
             // The script has not seen a replica that joined during the wait.
             let is_open = |(_, snapshot): Changed| snapshot.closed.is_zero();
-            if changes.iter().any(Change::grants) && !self.change(snapshot, &[]).is_ok_and(is_open)
+            if changes.iter().any(CellChange::grants)
+                && !self.change(snapshot, &[]).is_ok_and(is_open)
             {
                 let text = format!("{server} has changed during the grant: try again");
                 return Err(StoreError::Unavailable(text));

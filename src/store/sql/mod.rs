@@ -32,8 +32,8 @@ pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
-    LockTable, after_grant, holders, is_for_a_job, read_row, renewed, schema_finding, statements,
-    still_held, turn_to_trim, unless_rival_is_locked,
+    LockTable, after_grant, age_to_trim, holders, is_for_a_job, read_row, renewed, schema_finding,
+    statements, still_held, unless_rival_is_locked,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use state::SqlState;

@@ -189,9 +189,9 @@ pub(crate) fn after_grant(error: StoreError) -> StoreError {
     StoreError::Unavailable(error.to_string())
 }
 
-/// Returns the age of the rows to delete, if it is this call's turn. One call in 16 deletes a
+/// Returns the age of the rows to delete, if this call is to delete any. One call in 16 deletes a
 /// batch, which outpaces the growth and costs the others nothing.
-pub(crate) fn turn_to_trim(retention: Retention) -> Option<Duration> {
+pub(crate) fn age_to_trim(retention: Retention) -> Option<Duration> {
     let limit = retention.limit()?;
     (fastrand::u8(..16) == 0).then_some(limit)
 }

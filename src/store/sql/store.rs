@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::packet::{Handle, Packet, SqlClient, StatementResult};
-use super::server::{KeyRows, LockTable, read_as, read_row, turn_to_trim};
+use super::server::{KeyRows, LockTable, age_to_trim, read_as, read_row};
 use super::state::SqlState;
 use super::state_change::{StateChange, change_state};
 use super::tables::Tables;
@@ -18,7 +18,7 @@ use crate::records::{Ledger, Mark};
 use crate::schedule::{self, ScheduleState};
 use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
+use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
 
 /// What goes into the transaction of a release, so that the end of a run takes one commit.
@@ -53,7 +53,7 @@ impl LastRecords<'_> {
 
 /// A store on a SQL server. It gets [`Records`], [`History`] and [`Backend`] from this trait.
 pub(in crate::store) trait SqlStore:
-    Locks + Waiters + Admin + Connection + Debug + Send
+    Locks + Waiters + Admin + Link + Debug + Send
 {
     type Client: LockTable;
 
@@ -293,7 +293,7 @@ impl<S: SqlStore> History for S {
         }
         self.count_skip(S::Client::SQL.count_skip(skip))?;
         let retention = self.state().retention;
-        if let Some(keep) = turn_to_trim(retention)
+        if let Some(keep) = age_to_trim(retention)
             && self.client().may_trim(retention)
         {
             self.trim_skips(S::Client::SQL.trim_skips(Some(&skip.key), keep));

@@ -21,7 +21,7 @@ use crate::lock::{
 use crate::records::{self, Ledger, Mark};
 use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
+use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::sql::{Result, Tables};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Place,
@@ -35,7 +35,7 @@ pub(super) struct SqliteStore {
     path: PathBuf,
     limits: Limits,
     retention: Retention,
-    /// An error of [`Connection::prepare`] waits here for the first call.
+    /// An error of [`Link::prepare`] waits here for the first call.
     open: Option<Result<OpenFile>>,
     /// The row of the last grant, as it was written.
     own: Option<Row>,
@@ -441,7 +441,7 @@ impl Admin for SqliteStore {
     }
 }
 
-impl Connection for SqliteStore {
+impl Link for SqliteStore {
     fn prepare(&mut self) {
         if self.open.is_none() && !self.is_absent() {
             self.open = Some(open(&self.path, self.limits.call).map(|(file, _)| file));

@@ -5,7 +5,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use super::wire::CreateMode::{Ephemeral, Persistent};
 use super::wire::{NodeStat, Op};
 use crate::lock::{Key, Owner, is_state_slot};
-use crate::store::kv::{Cell, Change, Countdown, Mutation, Name, Snapshot};
+use crate::store::kv::{Cell, CellChange, Countdown, Mutation, Name, Snapshot};
 
 /// The parent of all of dblock's nodes.
 pub(super) const BASE: &str = "/dblock";
@@ -77,7 +77,12 @@ pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
 
 /// Returns the requests that make a change to the cell at this path. `keeps` says whether
 /// the session that sends them has the lease's node already.
-pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: bool) -> Vec<Op> {
+pub(super) fn requests(
+    path: &str,
+    old: Option<&Cell>,
+    change: &CellChange,
+    keeps: bool,
+) -> Vec<Op> {
     let is_lease = change.lease.is_some();
     let held = format!("{path}/held");
     let set = |text| Some(Op::Set(path.to_owned(), text, None));
@@ -115,7 +120,7 @@ pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: b
 }
 
 /// Returns the key after a transaction with these changes. `group` is the node above the cells.
-pub(super) fn after(mut snapshot: Snapshot, changes: &[Change], group: &NodeStat) -> Snapshot {
+pub(super) fn after(mut snapshot: Snapshot, changes: &[CellChange], group: &NodeStat) -> Snapshot {
     let version = group.changed.cast_unsigned();
     let now = group.changed_at;
     for change in changes {
@@ -157,8 +162,8 @@ mod tests {
         }
     }
 
-    fn change(to: Mutation, is_lease: bool) -> Change {
-        Change {
+    fn change(to: Mutation, is_lease: bool) -> CellChange {
+        CellChange {
             name: SLOT,
             expected: None,
             to,

@@ -10,7 +10,7 @@ use super::nodes::{self, BASE};
 use super::wire::{CreateMode, NodeStat, Op, OpResult};
 use super::{error, examine};
 use crate::lock::{Key, Owner};
-use crate::store::kv::{Basis, Cell, Change, Changed, KvBackend, Mutation, Name, Snapshot};
+use crate::store::kv::{Basis, Cell, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
@@ -42,7 +42,7 @@ pub(super) struct ZooKeeperBackend {
 }
 
 /// Returns the length of the session for a change that grants or renews a lease.
-fn lease(change: &Change) -> Option<Duration> {
+fn lease(change: &CellChange) -> Option<Duration> {
     let starts = matches!(change.to, Mutation::Granted(_) | Mutation::Renewed(_));
     starts.then_some(change.lease?.min(LONGEST))
 }
@@ -203,7 +203,7 @@ impl ZooKeeperBackend {
     /// Makes all changes if no other client has changed the key's group since it was read.
     /// Returns the
     /// group afterwards.
-    fn commit(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Option<NodeStat>> {
+    fn commit(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Option<NodeStat>> {
         let dialer = &mut self.dialer;
         let root = &self.root;
         let session = &mut self.session;
@@ -252,8 +252,8 @@ impl KvBackend for ZooKeeperBackend {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed> {
-        let path = |change: &Change| nodes::path(&self.root, &snapshot.key, &change.name);
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
+        let path = |change: &CellChange| nodes::path(&self.root, &snapshot.key, &change.name);
         let paths: Vec<String> = changes.iter().map(path).collect();
         // This server is never closed, so it never restores a lost lease.
         let restores = changes

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::health::{Diagnosis, Notice, Problem, Severity, Success};
+use crate::health::{AlertSeverity, Diagnosis, Notice, Problem, Success};
 use crate::lock::Key;
 use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain};
@@ -26,7 +26,7 @@ pub(super) enum AlertEvent {
 #[derive(Debug, Serialize)]
 pub(super) struct AlertItem {
     pub(super) event: AlertEvent,
-    pub(super) severity: Severity,
+    pub(super) severity: AlertSeverity,
     key: Option<Key>,
     diagnosis: Option<String>,
     /// One line.
@@ -43,7 +43,7 @@ impl AlertItem {
     /// Returns an item that is about no key.
     pub(super) fn new(
         event: AlertEvent,
-        severity: Severity,
+        severity: AlertSeverity,
         summary: &str,
         step: Option<&str>,
     ) -> Self {
@@ -106,7 +106,7 @@ impl AlertItem {
         Self {
             key: Some(key.clone()),
             diagnosis: Some(trouble.to_owned()),
-            ..Self::new(AlertEvent::Recovered, Severity::Info, &summary, None)
+            ..Self::new(AlertEvent::Recovered, AlertSeverity::Info, &summary, None)
         }
     }
 

@@ -641,7 +641,7 @@ fn timing_a_whole_run_takes_five_round_trips() {
     store.dblock().arg("status").run().code(0);
     let proxy = Proxy::start(store.database().server().port());
     for _ in 0..3 {
-        let (connections, turns) = (proxy.connections(), proxy.turns());
+        let (connections, turns) = (proxy.connections(), proxy.round_trips());
         let run = store
             .run("k")
             .env("DBLOCK_URL", store.database().url_at(proxy.port()));
@@ -652,7 +652,10 @@ fn timing_a_whole_run_takes_five_round_trips() {
             .quiet();
         // The connection itself, greeting, login, acquire, release.
         assert_eq!(
-            (proxy.connections() - connections, proxy.turns() - turns),
+            (
+                proxy.connections() - connections,
+                proxy.round_trips() - turns
+            ),
             (1, 4)
         );
     }
@@ -660,11 +663,11 @@ fn timing_a_whole_run_takes_five_round_trips() {
     // A run that finds the key held records a skip, and has nothing to release.
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     store.dblock().args(acquire).run().code(0);
-    let turns = proxy.turns();
+    let turns = proxy.round_trips();
     let run = store.run("k");
     let run = run.env("DBLOCK_URL", store.database().url_at(proxy.port()));
     run.args(["--ttl", "9s", "--", "true"]).run().code(75);
-    assert_eq!(proxy.turns() - turns, 4);
+    assert_eq!(proxy.round_trips() - turns, 4);
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn the_last_call_of_a_wait_may_log_in_slowly() {
     let waiter = waiter.args(options).job("true").start();
     wait::until("the first answer", || {
         // The greeting, the login, the attempt and one more call.
-        wait::check(proxy.turns() >= 4, waiter.facts())
+        wait::check(proxy.round_trips() >= 4, waiter.facts())
     });
     proxy.delay_logins(Duration::from_secs(8));
     proxy.cut();

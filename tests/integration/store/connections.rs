@@ -34,7 +34,7 @@ fn timing_a_mariadb_without_tls_sees_one_connection_a_run() {
             .quiet();
     }
     // Greeting, login, acquire and release, after the connection itself.
-    assert_eq!((proxy.connections(), proxy.turns()), (RUNS, 4 * RUNS));
+    assert_eq!((proxy.connections(), proxy.round_trips()), (RUNS, 4 * RUNS));
     assert_eq!(server.status("Aborted_connects"), Ok(0));
     // A run waits only briefly to log out, which a busy machine may cut short.
     let aborted = server.status("Aborted_clients").expect("a count");

@@ -25,7 +25,7 @@ fn round_trips(store: &TestStore<'_>, key: &str) -> usize {
          ORDER BY token"
     ));
     assert_eq!(runs, [["1"], ["0"]]);
-    proxy.turns()
+    proxy.round_trips()
 }
 
 #[test]

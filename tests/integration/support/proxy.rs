@@ -21,7 +21,7 @@ struct Shared {
     state: Mutex<State>,
     changed: Condvar,
     connections: AtomicUsize,
-    turns: AtomicUsize,
+    round_trips: AtomicUsize,
 }
 
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl Proxy {
             }),
             changed: Condvar::new(),
             connections: AtomicUsize::new(0),
-            turns: AtomicUsize::new(0),
+            round_trips: AtomicUsize::new(0),
         });
         let proxy = Arc::clone(&shared);
         spawn(move || {
@@ -89,8 +89,8 @@ impl Proxy {
 
     /// Returns the number of round trips: how often the server has started sending after a connect,
     /// or after data from the client.
-    pub(crate) fn turns(&self) -> usize {
-        self.shared.turns.load(Ordering::SeqCst)
+    pub(crate) fn round_trips(&self) -> usize {
+        self.shared.round_trips.load(Ordering::SeqCst)
     }
 
     /// Sends new connections to another port, as a load balancer does.
@@ -187,7 +187,7 @@ impl Shared {
         spawn(move || {
             shared.pump(server, client, || {
                 if server_may_speak.swap(false, Ordering::SeqCst) {
-                    shared.turns.fetch_add(1, Ordering::SeqCst);
+                    shared.round_trips.fetch_add(1, Ordering::SeqCst);
                     thread::sleep(answer_delay + std::mem::take(&mut login_delay));
                 }
             });

@@ -1,6 +1,6 @@
 //! What the oracle needs to know of a message.
 
-use crate::health::Severity;
+use crate::health::AlertSeverity;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
@@ -14,5 +14,5 @@ pub(super) enum Event {
 pub(super) struct Message {
     pub minute: u32,
     pub events: Vec<Event>,
-    pub severity: Severity,
+    pub severity: AlertSeverity,
 }

@@ -6,7 +6,7 @@ use super::message::{Event, Message};
 use super::plan::{DAY, HOUR, Incident, Mishap, Plan};
 use super::play::Outcome;
 use super::receiver::Receiver;
-use crate::health::Severity;
+use crate::health::AlertSeverity;
 
 /// Returns the rules that are broken.
 pub(super) fn judge(plan: &Plan, outcome: &Outcome) -> Vec<String> {
@@ -131,7 +131,7 @@ fn judge_incident(
     let is_too_many = |five: &[Message]| five[4].minute - five[0].minute < DAY;
     match incident.mishap {
         Mishap::Maintenance { .. } => {
-            let is_alarm = |message: &Message| message.severity > Severity::Info;
+            let is_alarm = |message: &Message| message.severity > AlertSeverity::Info;
             let is_noisy = messages.len() > 2 || mails > 1 || messages.iter().any(is_alarm);
             is_noisy.then_some("maintenance causes more than a quiet beginning and end")
         }

@@ -3,7 +3,7 @@
 use super::earlier;
 use super::message::{Event, Message};
 use super::plan::HOUR;
-use crate::health::{Notice, Overview, Severity, updates_for};
+use crate::health::{AlertSeverity, Notice, Overview, updates_for};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::Ledger;
@@ -62,7 +62,7 @@ impl Receiver {
             self.messages.push(Message {
                 minute,
                 events,
-                severity: severity.unwrap_or(Severity::Critical),
+                severity: severity.unwrap_or(AlertSeverity::Critical),
             });
         }
     }

@@ -66,7 +66,7 @@ impl MysqlStore {
             packet.extend(self.queue.forget_shown());
         }
         let keep = if has_entries {
-            sql::turn_to_trim(self.state.retention)
+            sql::age_to_trim(self.state.retention)
         } else {
             None
         };
