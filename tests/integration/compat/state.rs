@@ -89,18 +89,21 @@ pub(super) fn a_retired_job_stays_recovered(pairing: Pairing) {
 
 /// Whoever comes first tells a change, or leaves it to the other. Neither takes it back.
 pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
+    let changes = [("--every 1h false", "k: FAILING"), ("true", "k: RECOVERED")];
+    // Version 0.2.1 tells every change. Later ones fall silent once the trouble has come back.
+    let told_changes = if pairing.release == "c54d5ca" { 6 } else { 3 };
     pairing.both_ways(|first, second| {
-        for _ in 0..3 {
-            for (job, words) in [("--every 1h false", "k: FAILING"), ("true", "k: RECOVERED")] {
-                first.call(&format!("run -k k {job}")).run();
-                let told =
-                    [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
-                let messages = Vec::from_iter(told.iter().filter(|text| !text.is_empty()));
-                assert!(
-                    matches!(messages[..], [text] if text.starts_with(words)),
-                    "{told:?}"
-                );
-            }
+        for (number, (job, words)) in changes.iter().cycle().take(6).enumerate() {
+            first.call(&format!("run -k k {job}")).run();
+            let told =
+                [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
+            let messages = Vec::from_iter(told.iter().filter(|text| !text.is_empty()));
+            let expected = usize::from(number < told_changes);
+            assert_eq!(messages.len(), expected, "{told:?}");
+            assert!(
+                messages.iter().all(|text| text.starts_with(words)),
+                "{told:?}"
+            );
         }
     });
 }
