@@ -41,6 +41,7 @@ impl<'a> UrlParts<'a> {
     }
 
     /// Returns the path without its leading slash.
+    #[cfg(feature = "net")]
     pub(crate) fn relative_path(&self) -> &'a str {
         self.path.strip_prefix('/').unwrap_or(self.path)
     }
