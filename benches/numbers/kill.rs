@@ -1,6 +1,6 @@
 //! The time from dblock's decision to kill a job until the last of its processes is dead.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
@@ -15,6 +15,7 @@ use crate::report::Report;
 use crate::support::dblock::{Dblock, PROGRAM};
 use crate::support::jobs::perl;
 use crate::support::kernel::{ChildrenFiles, Listings};
+use crate::support::process::Process;
 use crate::support::store::TestStore;
 use crate::turns::Turns;
 
@@ -84,7 +85,7 @@ fn time_to_die(program: &Path, listings: &Listings, count: usize) -> Option<Dura
     let run = run.args(["run", "--key", "k", "--ttl", "10m", "--kill-after"]);
     let mut running = run.arg(format!("{KILL_AFTER:?}")).job(&job).start();
     let mut alive = File::open(&alive).expect("the job opens the pipe");
-    running.job();
+    let guard = parent_of(running.job());
 
     let (sender, death) = mpsc::channel();
     let reader = thread::spawn(move || {
@@ -98,6 +99,13 @@ fn time_to_die(program: &Path, listings: &Listings, count: usize) -> Option<Dura
     let died = death.recv_timeout(KILL_AFTER + LIMIT).ok();
     drop(writer);
     reader.join().expect("the job ends");
-    running.wait();
+    // The guard of an earlier version may go on listing for minutes.
+    guard.destroy();
     Some(died? - decision)
+}
+
+fn parent_of(process: Process) -> Process {
+    let status = fs::read_to_string(format!("/proc/{}/status", process.pid())).expect("a process");
+    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:"));
+    Process::printed(parent.expect("a parent").trim())
 }
