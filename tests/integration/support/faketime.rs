@@ -40,12 +40,15 @@ impl FalseClock {
     /// Returns a clock that is still correct.
     #[track_caller]
     pub(crate) fn new() -> Self {
-        let shell = Shell::start(KEEP, &[]);
-        let (library, shared) = (shell.answer(), shell.answer());
-        assert!(
-            !shared.is_empty(),
-            "faketime is not installed; tests/run installs what the tests need"
-        );
+        // faketime fails if a killed process with the same pid has left its semaphore behind.
+        let start = |_| {
+            let shell = Shell::start(KEEP, &[]);
+            let (library, shared) = (shell.answer(), shell.answer());
+            (!shared.is_empty()).then_some((shell, library, shared))
+        };
+        let (shell, library, shared) = (0..5)
+            .find_map(start)
+            .expect("faketime is not installed; tests/run installs what the tests need");
         let clock = Self {
             _shell: shell,
             files: cleanup::directory(),
