@@ -68,6 +68,7 @@ CREATE TABLE IF NOT EXISTS dblock_history (
   output      TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the last lines of a failed job, if keep-output is set
   due         VARCHAR(32) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the due time of a scheduled run, as in RFC 3339
   directory   TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the working directory of a scheduled or failed run
+  details     TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- more about such a run, as JSON
   PRIMARY KEY (token, owner_id),
   KEY ended_at (ended_at),
   KEY lock_key (lock_key, ended_at)

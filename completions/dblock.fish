@@ -45,6 +45,7 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "config" -d 'Show the 
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "resolve" -d 'Say that you have dealt with a job\'s trouble'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
@@ -90,7 +91,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'For
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not run if a higher N has already started under this key, and exit with status 79' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person: say at once why the job does not run'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --at-most-once and the latest start of --wait'
 scheduled\t'A scheduler: print only problems'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
@@ -103,6 +104,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Do 
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l once -d 'Run the job only if it has never succeeded under this key; other callers wait, and exit with 0 once it has'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l shared -d 'Take a shared lock: other holders with --shared may run at the same time, but no others'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-most-once -d 'With --every and crontab fields, never start the job a second time for one due time, even after a crash'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
@@ -587,26 +589,54 @@ complete -c dblock -n "__fish_dblock_using_subcommand alert" -l no-defaults -d '
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "run" -d 'Run a command while holding a lock'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "acquire" -d 'Acquire a lock and print its owner id'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "renew" -d 'Extend a lease'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "release" -d 'Release a lease'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "check" -d 'Check whether a lease is still held'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "status" -d 'Show locks and their holders'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "history" -d 'Show past leases and how they ended'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "metrics" -d 'Print metrics for Prometheus'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "force-release" -d 'Take a lock away from its holder'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "block" -d 'Stop granting a key, for maintenance'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "unblock" -d 'Resume granting a blocked key'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "retire" -d 'Stop expecting runs of a job'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "gc" -d 'Delete expired leases and old history'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "init" -d 'Create the tables, or check existing ones'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "doctor" -d 'Check the server and its configuration for problems'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "config" -d 'Show the configuration'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "completions" -d 'Print a completion script for a shell'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s k -l key -d 'Same as the KEY argument' -r
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l reason -d 'What you have done about it, for the history' -r
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l config -d 'Read this configuration file instead of the default ones' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l defaults-file -d 'Read MySQL options from this file only' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
+preferred\t'TLS if the server offers it'
+required\t'TLS, without checking the server\'s identity'
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-cert -d 'Client certificate' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-key -d 'Private key of the client certificate' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
+json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s y -l yes -d 'With --match, do not ask for confirmation'
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l no-defaults -d 'Do not read MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s q -l quiet -d 'Do not report a busy key or a successful check'
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s v -l verbose -d 'Print progress messages'
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "run" -d 'Run a command while holding a lock'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "acquire" -d 'Acquire a lock and print its owner id'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "renew" -d 'Extend a lease'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "release" -d 'Release a lease'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "check" -d 'Check whether a lease is still held'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "status" -d 'Show locks and their holders'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "history" -d 'Show past leases and how they ended'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "metrics" -d 'Print metrics for Prometheus'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "force-release" -d 'Take a lock away from its holder'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "block" -d 'Stop granting a key, for maintenance'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "unblock" -d 'Resume granting a blocked key'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "retire" -d 'Stop expecting runs of a job'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "gc" -d 'Delete expired leases and old history'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "init" -d 'Create the tables, or check existing ones'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "doctor" -d 'Check the server and its configuration for problems'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "config" -d 'Show the configuration'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "completions" -d 'Print a completion script for a shell'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "resolve" -d 'Say that you have dealt with a job\'s trouble'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and __fish_seen_subcommand_from config" -f -a "show" -d 'Show the effective settings and their sources'
 
 # Completes keys from the store.
@@ -614,6 +644,6 @@ function __fish_dblock_keys
     timeout 1 dblock status --keys 2>/dev/null
 end
 complete -c dblock -n "not __fish_dblock_needs_command" -s k -l key -x -a "(__fish_dblock_keys)"
-for command in status history metrics force-release block unblock retire check renew release
+for command in status history metrics force-release block unblock resolve retire check renew release
     complete -c dblock -n "__fish_dblock_using_subcommand $command" -f -a "(__fish_dblock_keys)"
 end

@@ -85,7 +85,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Busy,
         75,
-        "busy: the job was not started, because the key is held or blocked, --at-least, --lock-delay or --once-per keeps it closed after an earlier run, or the --tries are used up (--busy-exit changes this status); --once: not done yet",
+        "busy: the job was not started, because the key is held or blocked, --at-least, --lock-delay or --once-per keeps it closed after an earlier run, or --tries, --at-most-once or --wait allows no further run (--busy-exit changes this status); --once: not done yet; resolve: the job is running",
     ),
     row(
         Status::Lost,
@@ -95,7 +95,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::NotHeld,
         77,
-        "renew, release, check, force-release: that owner does not hold the lease, or less than --min-left is left; status: a named key is free; unblock: the key was not blocked; retire: there was nothing to retire",
+        "renew, release, check, force-release: that owner does not hold the lease, or less than --min-left is left; status: a named key is free; unblock: the key was not blocked; retire: there was nothing to retire; resolve: there was nothing to resolve",
     ),
     row(
         Status::Config,

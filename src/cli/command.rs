@@ -5,8 +5,8 @@ use clap::{Args as _, CommandFactory, Parser, Subcommand};
 use super::{
     AcquireOptions, AlertArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
     CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, InitOptions, KeyOnlyArgs,
-    MetricsArgs, ReleaseArgs, RenewArgs, RetireArgs, RunOptions, StatusArgs, StoreArgs,
-    WithPattern,
+    MetricsArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs, RunOptions, StatusArgs,
+    StoreArgs, WithPattern,
 };
 use crate::lock::Key;
 
@@ -123,6 +123,13 @@ pub(crate) enum Invocation {
     /// mails it. It prints nothing while nothing changes, and a reminder after a day.
     #[command(display_order = 7)] // It is listed before `metrics`.
     Alert(AlertArgs),
+    /// Say that you have dealt with a job's trouble
+    ///
+    /// Ends the present trouble of a job that has failed, died, been missed or is held back by a
+    /// block. It runs nothing, and hosts that still wait for that due time run nothing. The next due
+    /// time is expected as before.
+    #[command(display_order = 10)] // It is listed before `retire`.
+    Resolve(WithPattern<ResolveArgs>),
 }
 
 impl Invocation {
@@ -140,6 +147,7 @@ impl Invocation {
             Self::ForceRelease(args) => Some(&args.store),
             Self::Block(args) => Some(&args.rest.store),
             Self::Unblock(args) => Some(&args.rest.store),
+            Self::Resolve(args) => Some(&args.rest.store),
             Self::Retire(args) => Some(&args.store),
             Self::Gc(args) => Some(&args.store),
             Self::Init(args) => Some(&args.store),
@@ -165,6 +173,7 @@ impl Invocation {
             Self::ForceRelease(args) => args.key(),
             Self::Block(args) => args.rest.key.get(),
             Self::Unblock(args) => args.rest.key.get(),
+            Self::Resolve(args) => args.rest.key.get(),
             Self::Retire(args) => args.key.get(),
             Self::Config(args) => {
                 let ConfigCommand::Show(args) = &args.command;
@@ -189,6 +198,7 @@ impl Invocation {
             Self::Alert(args) => args.r#match.as_deref(),
             Self::Block(args) => args.r#match.as_deref(),
             Self::Unblock(args) => args.r#match.as_deref(),
+            Self::Resolve(args) => args.r#match.as_deref(),
             _ => None,
         }
     }

@@ -29,6 +29,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ),
     ("block", include_str!("../../man/sections/block.txt")),
     ("unblock", include_str!("../../man/sections/block.txt")),
+    ("resolve", include_str!("../../man/sections/resolve.txt")),
     ("retire", include_str!("../../man/sections/retire.txt")),
     ("gc", include_str!("../../man/sections/gc.txt")),
     ("init", include_str!("../../man/sections/init.txt")),
@@ -47,6 +48,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "force-release",
             "block",
             "unblock",
+            "resolve",
             "retire",
         ],
     ),
@@ -63,8 +65,8 @@ const COMMON_RUN_OPTIONS: &[&str] = &[
     "ttl",
     "wait",
     "busy-exit",
-    "slots",
     "every",
+    "tries",
     "once",
     "timeout",
     "on-failure",
@@ -97,6 +99,8 @@ pub fn first_steps() -> String {
 
 const FIRST_STEPS: &str = "  \
   dblock run --key report -- ./report.sh   run a job, unless it is running
+  dblock run --every '0 2 * * *' --tries 1 --key report -- ./report.sh
+                                           in each host's crontab: once a night
   dblock status                            show who holds which lock
   dblock force-release report              stop a job and free its lock";
 

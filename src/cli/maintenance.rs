@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
 use super::StoreArgs;
@@ -79,6 +80,20 @@ pub struct RetireArgs {
     pub key: KeyArgs,
     /// Has no effect: nothing is asked
     #[arg(short, long, hide = true)]
+    pub yes: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ResolveArgs {
+    #[command(flatten)]
+    pub key: KeyArgs,
+    /// What you have done about it, for the history
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    pub reason: String,
+    /// With --match, do not ask for confirmation
+    #[arg(short, long)]
     pub yes: bool,
     #[command(flatten)]
     pub store: StoreArgs,

@@ -22,7 +22,7 @@ pub(crate) struct RunOptions {
     /// SUN#1 is the first Sunday of a month, and the day L its last. Most calendar events of
     /// systemd work too.
     #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
-        conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"])]
+        conflicts_with_all = ["once_per", "no_wait", "slots", "slot_by", "reentrant"])]
     pub every: Option<Every>,
     /// With --every, give up after N failed runs per due time; default: every host tries
     #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock")]
@@ -90,6 +90,29 @@ pub(crate) struct RunOptions {
     /// With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled
     #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
     pub trigger: Option<Trigger>,
+    /// With --every and crontab fields, never start the job a second time for one due time, even after a crash
+    #[arg(long, help_heading = "Lock")]
+    pub at_most_once: bool,
+    /// Whether `timeout` is only a default from the settings.
+    #[arg(skip)]
+    pub has_default_timeout: bool,
+}
+
+impl RunOptions {
+    /// Returns why the options do not fit together, where that depends on their values.
+    pub(crate) fn mistake(&self) -> Option<&'static str> {
+        let has_calendar = matches!(self.every, Some(Every::Calendar(_)));
+        if self.at_most_once && !has_calendar {
+            return Some(
+                "--at-most-once, as an option or a setting, needs --every with crontab fields, such as '0 2 * * *'",
+            );
+        }
+        let lacks_latest_start = matches!(self.lock.wait, Some(None | Some(Duration::ZERO)));
+        (self.every.is_some() && lacks_latest_start).then_some(
+            "--every cannot be used with a --wait that has no length; --wait 2h starts the job up \
+             to two hours after its due time",
+        )
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -104,7 +127,7 @@ pub enum LeftoversArg {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Trigger {
-    /// A person: say at once why the job does not run
+    /// A person: say at once why the job does not run, and ignore --at-most-once and the latest start of --wait
     Manual,
     /// A scheduler: print only problems
     Scheduled,

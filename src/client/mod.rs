@@ -492,6 +492,7 @@ impl Lock {
             kind,
             claimant: config::claimant(&[program], self.note.clone()),
             wait_limit: self.wait_limit,
+            time_limit: None,
             outwaits_settling: self.wait_limit == WaitLimit::None,
             contact: self.client.connect_timeout,
         })

@@ -206,13 +206,11 @@ impl Alert {
             if !now.has_told_the_same_as(&before) {
                 return Ok(true);
             }
-            // The ledger does not show suspicions.
-            if update.tells_of_suspicion() {
+            // The ledger shows neither suspicions nor restarts.
+            if update.tells_of_suspicion() || update.last_restart.is_some() {
                 let schedules = self.session.ask(|store| store.logbooks(Some(key)))?;
-                let suspicion = schedules
-                    .first()
-                    .and_then(|state| state.advice().suspicion());
-                if !suspicion.is_some_and(|suspicion| suspicion.is_news_to(&self.receiver.key)) {
+                let is_news = |state| update.is_still_news(state, &self.receiver.key);
+                if !schedules.first().is_some_and(is_news) {
                     return Ok(true);
                 }
             }
@@ -313,6 +311,11 @@ impl Alert {
             lock.keep();
             if update.tells_of_suspicion() {
                 let mark = |rows: &mut _, now| schedule::note_suspicion_told(rows, receiver, now);
+                session.ask(|store| store.amend(&update.key, &mark))?;
+            }
+            if let Some(last) = update.last_restart {
+                let mark =
+                    |rows: &mut _, now| schedule::note_restarts_told(rows, receiver, last, now);
                 session.ask(|store| store.amend(&update.key, &mark))?;
             }
             if update.has_unnoted_block {

@@ -14,7 +14,7 @@ use crate::lease::call::Call;
 use crate::lease::events::{Connect, Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_through_outages};
 use crate::lease::turns::Turns;
-use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, Ttl, slot_of};
+use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, TimeLimit, Ttl, slot_of};
 use crate::output::{self, Console};
 use crate::records::Condition;
 use crate::schedule::Due;
@@ -35,6 +35,7 @@ pub(super) struct Claim {
     pub slot: Option<u16>,
     pub kind: Kind,
     pub condition: Option<Condition>,
+    pub time_limit: Option<TimeLimit>,
     pub wait_limit: WaitLimit,
     pub note: Option<String>,
     pub busy_exit: u8,
@@ -61,6 +62,7 @@ impl Claim {
             slot: args.slot_by.as_ref().map(|by| slot_of(by, args.slots)),
             kind,
             condition: None,
+            time_limit: None,
             wait_limit: match args.wait {
                 None => WaitLimit::None,
                 Some(None) => WaitLimit::Forever,
@@ -139,6 +141,7 @@ impl Claim {
             kind: self.kind,
             claimant,
             wait_limit: self.wait_limit,
+            time_limit: self.time_limit,
             outwaits_settling: !self.has_wait_option,
             contact: settings.connect_timeout,
         };

@@ -6,7 +6,7 @@ use clap::ArgMatches;
 use super::session::Session;
 use super::{
     alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, init,
-    metrics, retire, run, status,
+    metrics, resolve, retire, run, status,
 };
 use crate::cli::{self, Invocation, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
@@ -48,6 +48,7 @@ fn execute(invocation: &Invocation, session: Session) -> Result<Exit, Error> {
         Invocation::ForceRelease(args) => force_release::force_release(session, args),
         Invocation::Block(args) => block::block(session, args),
         Invocation::Unblock(args) => block::unblock(session, args),
+        Invocation::Resolve(args) => resolve::resolve(session, args),
         Invocation::Retire(args) => retire::retire(session, args),
         Invocation::Gc(args) => gc::gc(session, args),
         Invocation::Init(args) => init::init(session, args),

@@ -48,7 +48,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
     }
     if !args.yes {
         let waiters = session.optional(|store| store.waiters(args.key()))?;
-        if !confirm(&question(&rows, waiters, &blocks, args.now))? {
+        if !output::confirm(&question(&rows, waiters, &blocks, args.now))? {
             console.warn(&"nothing was released: not confirmed");
             return Ok(Status::Usage.into());
         }
@@ -64,11 +64,6 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         exit: Status::NotHeld.into(),
     };
     eviction.run(&rows)
-}
-
-fn confirm(question: &str) -> io::Result<bool> {
-    let answer = output::ask(&format!("{question} Type yes to confirm: "))?;
-    Ok(["y", "yes"].contains(&answer.unwrap_or_default().to_lowercase().as_str()))
 }
 
 fn filter(key: Option<&Key>) -> RowFilter {

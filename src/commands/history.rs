@@ -18,6 +18,7 @@ use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
 use crate::lock::{Ends, Entry, Grant, Key, Query, Skips};
 use crate::output::{self, JsonArray};
+use crate::store::RunContext;
 use crate::system::clock::{self, Tick};
 use crate::system::moment::HostTime;
 use crate::system::signals::Interrupt;
@@ -98,8 +99,11 @@ fn table(
     let matches = Matches::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
     matches.each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
-        let page = table.page(entries, &outputs(session, quoted)?);
-        Ok(output::deliver(&page)?)
+        let details = Details {
+            outputs: outputs(session, quoted)?,
+            contexts: contexts(session, entries)?,
+        };
+        Ok(output::deliver(table.page(entries, &details))?)
     })?;
     let footer = footer(&mut session, args, query, matches.count)?;
     // A run that has lost the store cannot record its end, so the footer is all that shows it.
@@ -133,11 +137,15 @@ fn outputs(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, St
     session.optional(|store| store.outputs(&grants))
 }
 
-fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
+fn contexts(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, RunContext>, Error> {
     let grants = Vec::from_iter(entries.iter().map(|entry| entry.grant.clone()));
+    session.optional(|store| store.contexts(&grants))
+}
+
+fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
     Ok(Details {
         outputs: outputs(session, entries)?,
-        contexts: session.optional(|store| store.contexts(&grants))?,
+        contexts: contexts(session, entries)?,
     })
 }
 

@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::panic;
 
 use clap::FromArgMatches as _;
+use clap::error::ErrorKind;
 
 use super::dispatch::{dispatch, failed};
 use super::usage;
@@ -34,6 +35,7 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let mut matches = definition.try_get_matches_from_mut(args)?;
     let mut invocation = Invocation::from_arg_matches(&matches)?;
     let sources = Sources::new(invocation.store().unwrap_or(&StoreArgs::default()));
+    let has_own_timeout = matches!(&invocation, Invocation::Run(run) if run.timeout.is_some());
     if let Invocation::Run(_) | Invocation::Acquire(_) = invocation {
         // The first result names the file and the key, which decide what the defaults are.
         let with_defaults = |file| config::with_defaults(args, &matches, file, invocation.key());
@@ -44,6 +46,12 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
             }
             Ok(None) => {}
             Err(error) => return Ok(failed(&error.into())),
+        }
+    }
+    if let Invocation::Run(run) = &mut invocation {
+        run.has_default_timeout = !has_own_timeout;
+        if let Some(why) = run.mistake() {
+            return Err(clap::Error::raw(ErrorKind::ArgumentConflict, why));
         }
     }
     Ok(dispatch(&invocation, &matches, sources))

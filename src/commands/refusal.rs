@@ -11,8 +11,8 @@ use crate::health::Diagnosis;
 use crate::health::mismatch::dropped;
 use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, Key, State, Who, foremost};
-use crate::output::{self, Console, on_key, run_line};
-use crate::records::{Mark, MarkKind};
+use crate::output::{self, Console, RunLine, Suggester, on_key};
+use crate::records::{Mark, MarkKind, RunDetails};
 use crate::schedule::{Due, Remarks, SkipReason};
 use crate::store::StoreError;
 use crate::system::clock;
@@ -162,7 +162,7 @@ impl Refused {
         refusal: Refusal,
         claim: &Claim,
         (due, remarks): (&Due, &Remarks),
-        command: &[OsString],
+        (details, command): (&RunDetails, &[OsString]),
         session: Session,
     ) -> Self {
         let key = &claim.key;
@@ -173,11 +173,12 @@ impl Refused {
                 rows.first(),
             );
             let (kind, exit) = match skip_reason {
-                SkipReason::Done { .. } | SkipReason::Running => {
+                SkipReason::Done { .. } | SkipReason::Running | SkipReason::Resolved { .. } => {
                     (RefusalKind::Served, Exit::SUCCESS)
                 }
                 SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
-                SkipReason::OutOfTries(_) => {
+                SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
+                SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
                     let is_reported = remarks.reports_last_try;
                     (RefusalKind::OutOfTries { is_reported }, busy.exit)
                 }
@@ -196,7 +197,7 @@ impl Refused {
                 Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
                 None => format!("; see '{}'", on_key("status", key)),
             },
-            _ => match rerun_line(key, command) {
+            _ => match rerun_line(key, due, details, command) {
                 Some(line) => format!("; once that is fixed: {line}"),
                 None => "; once that is fixed, run its crontab line by hand".to_owned(),
             },
@@ -226,12 +227,19 @@ impl Refused {
 }
 
 /// Returns the command that repeats this run, unless it would be truncated or masked.
-fn rerun_line(key: &Key, command: &[OsString]) -> Option<String> {
+fn rerun_line(key: &Key, due: &Due, details: &RunDetails, command: &[OsString]) -> Option<String> {
     if !config::is_recorded_exactly(command) {
         return None;
     }
     let job = config::claimant(command, None).command;
-    run_line(key, &job, &config::directory()?)
+    let line = RunLine {
+        job: &job,
+        directory: &config::directory()?,
+        details,
+        schedule: Some((due.every.clone(), due.grace)),
+        may_start_twice: false,
+    };
+    Suggester::current().run_line(key, &line)
 }
 
 /// Returns the key's diagnosis from `dblock status`. That takes a connection, which only a

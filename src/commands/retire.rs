@@ -2,19 +2,21 @@
 
 use anyhow::Error;
 
+use super::failures;
 use super::listing::{RowFilter, did_you_mean, survey};
 use super::session::{Session, required_key};
 use crate::cli::RetireArgs;
 use crate::config;
 use crate::exit::{Exit, Status};
-use crate::lock::{End, Entry, Key, State};
+use crate::lock::{Entry, Key};
 use crate::output;
-use crate::store;
+use crate::records::Repeats;
 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let key = required_key(&args.key)?;
     let console = session.console;
     let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
+    session.ask(|store| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
     let connected = session.store()?.take_connected();
@@ -47,31 +49,19 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 }
 
 /// Ends the trouble that does not come from the schedule. Returns whether there was any.
-///
-/// Hosts of earlier versions have to see that too, or their alerts would bring the trouble back. So
-/// an expired lease moves to the history, as with `gc`, and a further entry follows the failures.
 fn close_trouble(session: &mut Session, key: &Key, was_known: bool) -> Result<bool, Error> {
-    let mut expired = session.rows(key)?;
-    expired.retain(|row| row.state == State::Expired);
-    for row in &expired {
-        session.give_back(&row.grant, End::Dropped, Entry::given_back(row).as_ref())?;
-    }
-
+    let had_expired = failures::clear_expired(session, key)?;
     let overview = survey(session, &RowFilter::of_keys(vec![key.clone()]))?;
     let past = overview.facts(key).past;
     // One failure is trouble only for a job that has a schedule.
-    let was_in_trouble = was_known || !expired.is_empty() || overview.diagnoses.contains_key(key);
+    let was_in_trouble = was_known || had_expired || overview.diagnoses.contains_key(key);
     let is_failing = past.failures > 0 && was_in_trouble;
-    let Some(last_run) = past.last.as_ref().filter(|_| is_failing) else {
-        return Ok(!expired.is_empty());
+    let Some(last_run) = past.last.as_deref().filter(|_| is_failing) else {
+        return Ok(had_expired);
     };
     let who = config::claimant(&["dblock".into(), "retire".into()], None);
-    let mut retirement = Entry::retirement(&last_run.grant, who);
-    // It has to come last, even within the same millisecond.
-    let times = session.ask(|store| store::amend(store, key, |_, now| now.store_time()))?;
-    let now = times.last().map(|now| now.unix_millis());
-    retirement.ended_at = now.max(last_run.ended_at.map(|end| end.saturating_add(1)));
-    session.optional(|store| store.record(&retirement))?;
+    let retirement = Entry::retirement(&last_run.grant, who);
+    failures::record_after(session, Some(last_run), retirement)?;
     Ok(true)
 }
 

@@ -89,13 +89,8 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             let mut refused = match due {
                 Some(due) => {
                     Refused::of_dropped(&refusal, claim, (due, remarks)).unwrap_or_else(|| {
-                        Refused::of_scheduled(
-                            refusal,
-                            claim,
-                            (due, remarks),
-                            &spec.command,
-                            session,
-                        )
+                        let job = (&spec.details(Some(due)), &*spec.command);
+                        Refused::of_scheduled(refusal, claim, (due, remarks), job, session)
                     })
                 }
                 None => Refused::of(refusal, claim),

@@ -133,6 +133,7 @@ pub fn obtain(
         kind: wanted.kind,
         claimant: wanted.claimant,
         wait_limit: wanted.patience,
+        time_limit: None,
         outwaits_settling: wanted.patience == acquire::WaitLimit::None,
         contact: wanted.contact,
     };

@@ -58,6 +58,11 @@ pub(crate) fn with_defaults(
         // There it replaces a signal, which a hook that was written for `run` must not do.
         defaults.retain(|default| default.entry.name != "on-lost");
     }
+    // A default for all keys must not refuse the jobs that have no schedule.
+    let has_default = |name| defaults.iter().any(|default| default.entry.name == name);
+    if has_default("at-most-once") && !has_default("every") && !given.contains_id("every") {
+        defaults.retain(|default| default.entry.name != "at-most-once");
+    }
     for option in command.get_arguments() {
         if given.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine) {
             let overrides = |other| other == option || conflict(command, other, option);
@@ -111,7 +116,11 @@ pub(super) fn defaults<'a>(
 
 /// Returns whether two options exclude each other. Only one of them declares it.
 fn conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
-    command.get_arg_conflicts_with(a).contains(&b) || command.get_arg_conflicts_with(b).contains(&a)
+    // Beside `--every`, `--wait` is a latest start. A default was never meant as that.
+    let names = [a, b].map(|option| option.get_id().as_str());
+    matches!(names, ["every", "wait"] | ["wait", "every"])
+        || command.get_arg_conflicts_with(a).contains(&b)
+        || command.get_arg_conflicts_with(b).contains(&a)
 }
 
 /// Returns the argument for an entry, or `None` for a flag that is off.

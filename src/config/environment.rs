@@ -121,6 +121,11 @@ pub(crate) fn cron_tz() -> Option<String> {
     variable("CRON_TZ")?.into_string().ok()
 }
 
+/// Returns the value of `TZ`.
+pub(crate) fn tz() -> Option<String> {
+    variable("TZ")?.into_string().ok()
+}
+
 /// Returns the address to which cron sends mail, if the crontab sets one.
 pub(crate) fn mail_to() -> Option<OsString> {
     variable("MAILTO")

@@ -43,7 +43,7 @@ pub(crate) use caller::{
 pub(crate) use command_lints::{command_line_lints, invisible_character};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{
-    cron_tz, cron_zones, has_screen, has_url_variable, mail_to, search_path, state_directories,
+    cron_tz, cron_zones, has_screen, has_url_variable, mail_to, search_path, state_directories, tz,
     wants_colors,
 };
 pub(crate) use in_force::{InForce, in_force};

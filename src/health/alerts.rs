@@ -10,6 +10,7 @@
 
 mod condition;
 mod notice;
+mod restarts;
 mod story;
 #[cfg(test)]
 mod tests;
@@ -36,6 +37,7 @@ pub(crate) fn updates_for(
     for key in keys_to_compare(overview, known) {
         let before = known.get(key).cloned().unwrap_or_default();
         let mut update = story::continue_story(overview, key, before.clone(), now);
+        restarts::add_to(&mut update, overview.facts(key), receiver);
         let suspicion = overview
             .schedule_of(key)
             .and_then(|state| state.advice().suspicion());

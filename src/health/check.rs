@@ -96,7 +96,11 @@ impl CheckResult {
             && schedule.job.is_overdue()
         {
             self.overdue += 1;
-            let ago = rough(schedule.job.age());
+            let since = schedule
+                .job
+                .last_success()
+                .map_or(schedule.job.since(), |(_, at)| at);
+            let ago = rough(schedule.job.now.since(since));
             let every = frequency(schedule);
             let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
             self.add(Level::Critical, text, Some(diagnosis));

@@ -20,12 +20,31 @@ impl fmt::Display for NextStep {
     }
 }
 
-/// A command to run after a step that is a sentence.
+/// What to do after the first step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FollowUp {
-    /// A word or two that lead from the step to the command.
+    /// A word or two that lead to it.
     pub label: &'static str,
-    pub command: String,
+    /// The same as a clause, if it belongs even into a message of one line.
+    condition: Option<&'static str>,
+    pub step: NextStep,
+    pub effect: Option<String>,
+}
+
+impl FollowUp {
+    pub(super) fn new(label: &'static str, condition: &'static str, step: NextStep) -> Self {
+        Self {
+            label,
+            condition: Some(condition),
+            step,
+            effect: None,
+        }
+    }
+
+    pub(super) fn with_effect(self, effect: &str) -> Self {
+        let effect = Some(plain(effect));
+        Self { effect, ..self }
+    }
 }
 
 /// The trouble of one key. Its texts are safe to print.
@@ -37,9 +56,9 @@ pub(crate) struct Diagnosis {
     pub step: NextStep,
     /// The effect of the step, or the host and user to run it as.
     pub effect: Option<String>,
-    pub follow_up: Option<FollowUp>,
-    /// The command for a job that was moved, renamed or removed.
-    pub retire: Option<String>,
+    pub follow_ups: Vec<FollowUp>,
+    /// Whether it is only a warning, because the job may well be all right.
+    pub is_mild: bool,
 }
 
 impl Diagnosis {
@@ -50,8 +69,8 @@ impl Diagnosis {
             headline: plain(headline),
             step: NextStep::Sentence(plain(step)),
             effect: None,
-            follow_up: None,
-            retire: None,
+            follow_ups: Vec::new(),
+            is_mild: false,
         }
     }
 
@@ -68,17 +87,41 @@ impl Diagnosis {
         Self { effect, ..self }
     }
 
+    pub(super) fn mild_if(self, is_mild: bool) -> Self {
+        Self { is_mild, ..self }
+    }
+
+    /// Adds a command that only a card has room for.
     pub(super) fn followed_by(self, label: &'static str, command: String) -> Self {
-        let follow_up = Some(FollowUp { label, command });
-        Self { follow_up, ..self }
+        self.and(FollowUp {
+            label,
+            condition: None,
+            step: NextStep::Command(command),
+            effect: None,
+        })
+    }
+
+    pub(super) fn and(mut self, follow_up: FollowUp) -> Self {
+        self.follow_ups.push(follow_up);
+        self
     }
 
     /// Returns the step and its effect, for a message of one line. A shell refuses the
     /// parentheses if they are copied with a command.
     pub(crate) fn advice(&self) -> String {
         let mut remarks = Vec::from_iter(self.effect.clone());
-        if let Some(command) = &self.retire {
-            remarks.push(format!("if it was moved, renamed or removed: {command}"));
+        for FollowUp {
+            condition,
+            step,
+            effect,
+            ..
+        } in &self.follow_ups
+        {
+            let Some(condition) = condition else { continue };
+            remarks.push(match effect {
+                Some(effect) => format!("{condition}: {step} ({effect})"),
+                None => format!("{condition}: {step}"),
+            });
         }
         let remarks = remarks.join("; ");
         if remarks.is_empty() {
@@ -86,14 +129,6 @@ impl Diagnosis {
         } else {
             format!("{} ({remarks})", self.step)
         }
-    }
-
-    /// Returns the commands that follow the step, each with a short label.
-    pub(crate) fn further_commands(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let follow_up = self.follow_up.iter();
-        let follow_up = follow_up.map(|next| (next.label, next.command.as_str()));
-        let retire = self.retire.as_deref().map(|command| ("if gone", command));
-        follow_up.chain(retire)
     }
 }
 

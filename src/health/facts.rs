@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use super::deadlock::Deadlock;
 use super::past::{Past, Success};
-use crate::lock::{Claimant, Holder, Key, State, Waiter};
+use crate::lock::{Claimant, Holder, Key, State, TimeLimit, Waiter};
 use crate::output::Suggester;
+use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
+use crate::records::Resolution;
 use crate::schedule::{ScheduleState, is_usual};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -31,17 +33,30 @@ impl Facts<'_> {
         self.past.usual.or_else(|| self.schedule?.job.took())
     }
 
-    /// Returns the oldest run in progress, if it has taken much longer than usual.
+    /// Returns the oldest run in progress, if it has taken much longer than usual in the eyes of
+    /// earlier versions. Version 0.2.1 calls any such run STUCK.
     pub(super) fn slow_run(&self) -> Option<&Holder> {
+        let usual = self.past.earlier_view.usual;
+        self.run_beyond(usual.or_else(|| self.schedule?.job.took()))
+    }
+
+    /// Returns a slow run that nothing explains: no recent success of about its length, no runs that
+    /// were merely stopped early, and no `--timeout` of its own.
+    pub(crate) fn stuck_run(&self) -> Option<&Holder> {
+        let run = self.slow_run().and(self.run_beyond(self.usual()))?;
+        let is_allowed = remaining_time_limit(run).is_some_and(|limit| limit.is_own);
+        (!is_allowed && !is_usual(run.held, self.longest_success())).then_some(run)
+    }
+
+    fn run_beyond(&self, usual: Option<Duration>) -> Option<&Holder> {
         let run = self.oldest_row(Holder::is_running)?;
-        let usual = self.usual();
         // Without a schedule or earlier runs, it may be a service that never ends.
         let has_to_end = usual.is_some() || self.is_overdue();
         (has_to_end && !is_usual(run.held, usual)).then_some(run)
     }
 
     /// Returns the length of the longest recent success.
-    pub(super) fn longest_success(&self) -> Option<Duration> {
+    fn longest_success(&self) -> Option<Duration> {
         let in_schedule = self.schedule.and_then(ScheduleState::longest_success);
         self.past.longest.max(in_schedule)
     }
@@ -50,9 +65,10 @@ impl Facts<'_> {
     pub(crate) fn success(&self) -> Option<Success> {
         let in_history = self.past.success.as_ref();
         let in_schedule = self.schedule.and_then(|schedule| {
+            let (host, at) = schedule.job.last_success()?;
             Some(Success {
-                at: schedule.job.since(),
-                host: schedule.job.last_host()?.to_owned(),
+                at,
+                host: host.to_owned(),
                 took: in_history.and_then(|run| run.took).or(schedule.job.took()),
             })
         });
@@ -105,7 +121,7 @@ impl Facts<'_> {
         }
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
-            schedule.job.last_host().is_some() && schedule.job.since() >= failed_at
+            schedule.job.was_ever_settled() && schedule.job.since() >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
     }
@@ -116,8 +132,32 @@ impl Facts<'_> {
         self.recorded_failure().or(in_schedule).is_some()
     }
 
+    /// Returns the host of a run with `--at-most-once` whose due time has had no success.
+    pub(super) fn host_of_only_run(&self) -> Option<&str> {
+        self.schedule?.job.host_of_only_run()
+    }
+
+    /// Returns when a person has resolved the last trouble, and `by WHOM: WHY`. Not every store has a
+    /// history, and not every key a schedule.
+    pub(crate) fn resolution(&self) -> Option<(StoreTime, String)> {
+        if let Some(entry) = &self.past.resolution {
+            let (by, why) = (at_host(&entry.claimant), entry.why_resolved()?);
+            return Some((entry.end_time()?, format!("by {by}: {why}")));
+        }
+        let Resolution { at, by, reason, .. } = self.schedule?.job.resolution.as_ref()?;
+        Some((*at, format!("by {by}: {reason}")))
+    }
+
     /// Formats a moment for a sentence.
     pub(super) fn time(&self, moment: StoreTime) -> String {
         moment_in_zone(moment, self.now)
     }
+}
+
+/// Returns the limit of a run that has not yet reached it.
+pub(super) fn remaining_time_limit(run: &Holder) -> Option<TimeLimit> {
+    run.grant
+        .owner
+        .time_limit()
+        .filter(|limit| run.held <= limit.length)
 }

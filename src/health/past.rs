@@ -1,8 +1,11 @@
 //! A summary of a key's history.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use crate::lock::{Ending, Entry, Kind};
+use crate::lock::{Entry, Grant, Kind};
+use crate::records::RunDetails;
+use crate::store::RunContext;
 use crate::system::moment::StoreTime;
 
 /// Number of runs by which a key is judged.
@@ -27,20 +30,38 @@ pub(crate) struct Past {
     pub last: Option<Box<Entry>>,
     /// The working directory of that run, if it was recorded.
     pub directory: Option<String>,
+    pub details: RunDetails,
+    /// Whether that run is known to have had a due time.
+    pub was_scheduled: bool,
+    /// The entry of `dblock resolve`, if no run has ended since.
+    pub resolution: Option<Box<Entry>>,
     pub success: Option<Success>,
-    /// The median length of the last successes.
+    /// The median length of the last successes that nobody has stopped.
     pub usual: Option<Duration>,
-    /// The longest of them.
+    /// The longest recent success.
     pub longest: Option<Duration>,
-    /// How many runs in a row have failed, and the end of the first of them.
+    /// How many runs in a row have had no success, and the end of the first of them.
     pub failures: u32,
     pub failing_since: Option<StoreTime>,
+    /// How many of those were interrupted.
+    pub interruptions: u32,
     /// When a host last gave up because the key was busy.
     pub refused_at: Option<StoreTime>,
     /// Whether a run used a slot other than the first.
     pub has_slots: bool,
     /// A host whose last run was by a dblock that would refuse `--grace`.
     pub old_host: Option<String>,
+    pub earlier_view: EarlierView,
+}
+
+/// Where versions before 0.2.3 read the same history differently. An alert must not report the end
+/// of a trouble that they would report again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct EarlierView {
+    /// They count the runs that were stopped.
+    pub usual: Option<Duration>,
+    /// They take a loss that was recorded after a later run's success for the last run.
+    pub has_failed: bool,
 }
 
 impl Past {
@@ -48,14 +69,27 @@ impl Past {
     pub(super) const NONE: &Self = &Self {
         last: None,
         directory: None,
+        details: RunDetails {
+            stopped_by: None,
+            restart_of: None,
+            options: Vec::new(),
+            zone: None,
+        },
+        was_scheduled: false,
+        resolution: None,
         success: None,
         usual: None,
         longest: None,
         failures: 0,
         failing_since: None,
+        interruptions: 0,
         refused_at: None,
         has_slots: false,
         old_host: None,
+        earlier_view: EarlierView {
+            usual: None,
+            has_failed: false,
+        },
     };
 
     /// Returns whether `dblock retire` has closed the key's failures, and no job has run since.
@@ -63,15 +97,64 @@ impl Past {
         self.last.as_deref().is_some_and(Entry::is_retirement)
     }
 
+    /// Returns whether the last run was interrupted.
+    pub(crate) fn was_interrupted(&self) -> bool {
+        let has_such_ending = self
+            .last
+            .as_ref()
+            .is_some_and(|run| run.ending.is_interruption());
+        has_such_ending || self.details.stopped_by.is_some()
+    }
+
+    /// Returns how many of the runs without a success had a result of their own.
+    pub(super) fn own_failures(&self) -> u32 {
+        self.failures - self.interruptions
+    }
+
     /// Sums up the last entries of a key and its last successes, both oldest first.
     pub(crate) fn of(entries: &[Entry], successes: &[Entry]) -> Self {
-        let runs = entries.iter().rev().filter(|entry| entry.kind == Kind::Run);
-        let has_failed = |entry: &&Entry| !entry.succeeded() && entry.ending != Ending::Released;
-        let failed: Vec<_> = runs.clone().take_while(has_failed).collect();
-        let mut lengths: Vec<_> = successes.iter().map(|entry| entry.held).collect();
-        lengths.sort_unstable();
+        Self::with_contexts(entries, successes, &HashMap::new())
+    }
+
+    /// Returns the runs whose contexts [`Self::with_contexts`] needs, apart from the successes.
+    pub(crate) fn runs_that_matter<'a>(
+        entries: &'a [Entry],
+        successes: &'a [Entry],
+    ) -> impl Iterator<Item = &'a Entry> {
+        let runs = runs(entries, successes);
+        let last = runs.clone().find(|entry| entry.why_resolved().is_none());
+        last.into_iter()
+            .chain(runs.take_while(|entry| entry.failed()).skip(1))
+    }
+
+    /// Like [`Self::of`], with what else the history has about these runs.
+    pub(crate) fn with_contexts(
+        entries: &[Entry],
+        successes: &[Entry],
+        contexts: &HashMap<Grant, RunContext>,
+    ) -> Self {
+        let was_stopped = |entry: &Entry| {
+            let context = contexts.get(&entry.grant);
+            context.is_some_and(|context| context.details.stopped_by.is_some())
+        };
+        let runs = runs(entries, successes);
+        let last = runs.clone().find(|entry| entry.why_resolved().is_none());
+        let context = last.and_then(|run| contexts.get(&run.grant));
+        let resolution = runs
+            .clone()
+            .next()
+            .filter(|entry| entry.why_resolved().is_some());
+        let failed = Vec::from_iter(runs.take_while(|entry| entry.failed()));
+        let is_interrupted = |entry: &&&Entry| entry.ending.is_interruption() || was_stopped(entry);
+        let count = |number: usize| u32::try_from(number).unwrap_or(RUNS);
         Self {
-            last: runs.clone().next().cloned().map(Box::new),
+            last: last.cloned().map(Box::new),
+            directory: context.and_then(|context| context.directory.clone()),
+            details: context
+                .map(|context| context.details.clone())
+                .unwrap_or_default(),
+            was_scheduled: context.is_some_and(|context| context.due.is_some()),
+            resolution: resolution.cloned().map(Box::new),
             success: successes.last().and_then(|entry| {
                 Some(Success {
                     at: entry.end_time()?,
@@ -79,16 +162,46 @@ impl Past {
                     took: Some(entry.held),
                 })
             }),
-            usual: (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2]),
-            longest: lengths.last().copied(),
-            failures: u32::try_from(failed.len()).unwrap_or(RUNS),
+            usual: median_length(successes.iter().filter(|entry| !was_stopped(entry))),
+            longest: successes.iter().map(|entry| entry.held).max(),
+            failures: count(failed.len()),
             failing_since: failed.last().and_then(|entry| entry.end_time()),
-            directory: None,
+            interruptions: count(failed.iter().filter(is_interrupted).count()),
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
             old_host: old_host(entries),
+            earlier_view: EarlierView {
+                usual: median_length(successes.iter()),
+                has_failed: entries
+                    .last()
+                    .is_some_and(|entry| is_overtaken(entry, successes)),
+            },
         }
     }
+}
+
+/// Returns the runs that count, the latest first.
+fn runs<'a>(
+    entries: &'a [Entry],
+    successes: &'a [Entry],
+) -> impl Iterator<Item = &'a Entry> + Clone {
+    let counts = |entry: &&Entry| entry.kind == Kind::Run && !is_overtaken(entry, successes);
+    entries.iter().rev().filter(counts)
+}
+
+/// Returns whether an interrupted run was followed by a success in its slot. A holder that was frozen
+/// records its loss only when it wakes up, which may be after that.
+fn is_overtaken(entry: &Entry, successes: &[Entry]) -> bool {
+    let follows = |success: &Entry| {
+        success.grant.slot == entry.grant.slot && success.grant.token > entry.grant.token
+    };
+    entry.ending.is_interruption() && successes.iter().any(follows)
+}
+
+fn median_length<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration> {
+    let mut lengths = Vec::from_iter(runs.map(|run| run.held));
+    lengths.sort_unstable();
+    (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2])
 }
 
 fn old_host(entries: &[Entry]) -> Option<String> {

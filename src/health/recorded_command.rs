@@ -53,7 +53,7 @@ fn is_quoted_by_dblock(job: &str) -> bool {
 mod tests {
     use super::*;
     use crate::lock::Key;
-    use crate::output::Suggester;
+    use crate::output::{RunLine, Suggester};
 
     #[test]
     fn only_exact_commands_are_offered() {
@@ -61,7 +61,14 @@ mod tests {
         let suggester = Suggester::default();
         let again = |name, job, owner| {
             if is_repeatable(job, owner) {
-                suggester.run_line(&key(name), job, "/a b")
+                let line = RunLine {
+                    job,
+                    directory: "/a b",
+                    details: &Default::default(),
+                    schedule: None,
+                    may_start_twice: false,
+                };
+                suggester.run_line(&key(name), &line)
             } else {
                 None
             }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::deadlock::Deadlock;
-use super::diagnosis::Diagnosis;
-use super::facts::Facts;
+use super::diagnosis::{Diagnosis, FollowUp, NextStep};
+use super::facts::{Facts, remaining_time_limit};
 use super::mismatch;
 use super::past::RUNS;
 use super::suggestions::{self, Rerun};
@@ -15,7 +15,7 @@ use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::rough;
 use crate::records::journal::Missed;
 use crate::schedule::{Mismatch, ScheduleState, is_usual};
-use crate::system::moment::{HostTime, StoreTime};
+use crate::system::moment::StoreTime;
 use crate::system::signals;
 
 /// How long past trouble is listed: missed due times, and the failures of a job without a
@@ -69,17 +69,31 @@ fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// A run takes much longer than any recent success. A job may be slow on one day of the week.
 fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
-    let row = facts.slow_run()?;
-    if is_usual(row.held, facts.longest_success()) {
-        return None;
-    }
-    let mut headline = format!("held for {} by {}", rough(row.held), at_host(&row.claimant));
+    let row = facts.stuck_run()?;
+    let who = &row.claimant;
+    let mut headline = format!("held for {} by {}", rough(row.held), at_host(who));
     if let Some(usual) = facts.usual() {
         headline += &format!(", usually {}", rough(usual));
     }
+    let step = format!(
+        "see whether it still works, in its log or with 'pstree -ap {}' on {}",
+        who.pid, who.host
+    );
     let release = suggestions::force_release(facts, row);
-    let diagnosis = Diagnosis::of_command(Trouble::Stuck, &headline, &release.command);
-    Some(diagnosis.with_effect(&release.effect))
+    let stop = FollowUp::new("if hung", "if it hangs", NextStep::Command(release.command));
+    let limits = match facts.schedule {
+        Some(_) => "a --timeout and a --grace that allow",
+        None => "a --timeout that allows",
+    };
+    let allow = NextStep::Sentence(format!("give its line {limits} for such runs"));
+    let has_time_left = remaining_time_limit(row).is_some()
+        || facts
+            .schedule
+            .is_some_and(|state| state.job.is_within_grace());
+    let diagnosis = Diagnosis::new(Trouble::Stuck, &headline, &step)
+        .and(stop.with_effect(&release.effect))
+        .and(FollowUp::new("if slow", "if it is only slow", allow));
+    Some(diagnosis.mild_if(has_time_left && !facts.is_overdue()))
 }
 
 /// A job is overdue while a person blocks or holds its key.
@@ -168,14 +182,18 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     {
         diagnosis = diagnosis.followed_by("run it", command);
     }
-    diagnosis.retire = Some(facts.suggester.on_key("retire", facts.key));
-    Some(diagnosis)
+    let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
+    Some(diagnosis.and(FollowUp::new(
+        "if gone",
+        "if it was moved, renamed or removed",
+        retire,
+    )))
 }
 
 /// Returns when a host last tried to run the job without success: it started, failed, or found
 /// the key busy.
 fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime> {
-    let has_never_succeeded = schedule.job.last_host().is_none();
+    let has_never_succeeded = !schedule.job.was_ever_settled();
     let started_at = schedule.advice().last_start().map(|(_host, at)| at);
     let started_at = started_at.filter(|at| *at > schedule.job.since() || has_never_succeeded);
     let refused_at = facts
@@ -219,12 +237,42 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
     };
     let host = &who.host;
     let since = facts.time(facts.past.failing_since.unwrap_or(failed_at));
-    let headline = match facts.past.failures {
+    let past = facts.past;
+    // A scheduled job has to succeed, whatever has kept it from that.
+    if past.own_failures() < 2 && facts.schedule.is_none() {
+        return Some(stopped_runs(facts, run, &since));
+    }
+    let headline = match past.failures {
+        1 if past.was_interrupted() => {
+            format!("the last run was interrupted at {since} on {host} ({how})")
+        }
         1 => format!("the last run failed at {since} on {host} ({how})"),
         RUNS.. => format!("failed {RUNS} times or more, last on {host} ({how})"),
         count => format!("failed {count} times since {since}, last on {host} ({how})"),
     };
-    Some(Rerun::after_a_fix(Some(who)).diagnosis(facts, Trouble::Failing, &headline))
+    let rerun = if past.was_interrupted() {
+        Rerun::as_before(Some(who))
+    } else {
+        Rerun::after_a_fix(Some(who))
+    };
+    Some(rerun.diagnosis(facts, Trouble::Failing, &headline))
+}
+
+/// Several runs of a job without a schedule have had no success, but mostly because they were stopped.
+fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
+    let stopped = match facts.past.interruptions {
+        1 => "1 run was stopped before its end".to_owned(),
+        count => format!("{count} runs were stopped before their end"),
+    };
+    let failed = if facts.past.own_failures() > 0 {
+        ", and 1 failed"
+    } else {
+        ""
+    };
+    let host = &last_run.claimant.host;
+    let headline = format!("since {since}, {stopped}{failed}, last on {host}");
+    let step = "if nobody has meant to stop it, check whether its caller times it out";
+    Diagnosis::new(Trouble::Failing, &headline, step).mild_if(true)
 }
 
 /// Returns whether a failed run still needs attention.
@@ -234,11 +282,12 @@ fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: StoreTime) -
     if is_old && !is_scheduled {
         return false;
     }
-    let is_repeated = facts.past.failures > 1;
     match facts.oldest_row(Holder::is_running) {
         // A run that has long outlived the failed ones has got past their fault.
-        Some(running) => is_repeated && is_usual(running.held, Some(failed_run.held)),
-        None => is_repeated || is_scheduled,
+        Some(running) => {
+            facts.past.own_failures() > 1 && is_usual(running.held, Some(failed_run.held))
+        }
+        None => facts.past.failures > 1 || is_scheduled,
     }
 }
 
@@ -248,7 +297,11 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     }
     let schedule = facts.schedule?;
     let failed_at = facts.time(schedule.job.failed_at()?);
-    let mut headline = format!("the last run failed at {failed_at}");
+    let mut headline = if schedule.job.was_interrupted() {
+        format!("the last run was interrupted at {failed_at}")
+    } else {
+        format!("the last run failed at {failed_at}")
+    };
     let (host, status) = schedule.job.failure();
     if let Some(host) = host {
         headline += &format!(" on {host}");
@@ -256,7 +309,12 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     if let Some(status) = status {
         headline += &format!(" (exit {status})");
     }
-    Some(Rerun::after_a_fix(None).diagnosis(facts, Trouble::Failing, &headline))
+    let rerun = if schedule.job.was_interrupted() {
+        Rerun::as_before(None)
+    } else {
+        Rerun::after_a_fix(None)
+    };
+    Some(rerun.diagnosis(facts, Trouble::Failing, &headline))
 }
 
 /// A job is overdue, and none of the earlier rules explains it.
@@ -283,16 +341,27 @@ fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     if missed.told {
         return None;
     }
-    let age = schedule.job.now.since(missed.last);
-    let is_recent = age <= REMEMBERED.max(schedule.job.interval() * 2);
-    is_recent.then(|| describe_misses(missed, facts.now))
+    is_recent(missed.last, schedule).then(|| describe_misses(missed, facts))
 }
 
-pub(super) fn describe_misses(missed: Missed, now: HostTime) -> Diagnosis {
-    let times = missed_times(missed, now);
+/// Returns whether what happened at a due time is still worth mentioning.
+pub(super) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
+    schedule.job.now.since(due) <= REMEMBERED.max(schedule.job.interval() * 2)
+}
+
+pub(super) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
+    let times = missed_times(missed, facts.now);
     let headline = format!("it runs again, but had no success {times}");
-    let step = "check whether that work has to be made up for";
-    Diagnosis::new(Trouble::Missed, &headline, step)
+    let begun_on = facts
+        .schedule
+        .and_then(|state| state.job.host_of_only_run_in(missed));
+    let step = match begun_on {
+        Some(host) => {
+            format!("look at what the job had done on {host} before you make up for that work")
+        }
+        None => "check whether that work has to be made up for".to_owned(),
+    };
+    Diagnosis::new(Trouble::Missed, &headline, &step)
 }
 
 #[cfg(test)]

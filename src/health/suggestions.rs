@@ -1,11 +1,12 @@
 //! The remedies that a diagnosis suggests: to end a lease, or to run a job again.
 
-use super::diagnosis::Diagnosis;
+use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::Facts;
 use super::recorded_command;
 use super::trouble::Trouble;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
+use crate::output::RunLine;
 use crate::output::sentences::{at_host, successor};
 use crate::output::text::rough;
 
@@ -52,6 +53,10 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe
 /// to offer.
 pub(super) fn rerun_command(facts: Facts<'_>, who: &Claimant) -> Option<String> {
+    run_line(facts, who, false)
+}
+
+fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
     // The history does not record `--slots`, and a run with another number would turn all
     // others away.
     let has_slots = facts.past.has_slots || facts.rows.iter().any(|row| row.slots > 1);
@@ -64,7 +69,16 @@ pub(super) fn rerun_command(facts: Facts<'_>, who: &Claimant) -> Option<String> 
     if !recorded_command::is_repeatable(&job, &last.grant.owner) {
         return None;
     }
-    facts.suggester.run_line(facts.key, &job, directory)
+    // The last run may have been another job that only shares the lock.
+    let schedule = facts.schedule.filter(|_| facts.past.was_scheduled);
+    let line = RunLine {
+        job: &job,
+        directory,
+        details: &facts.past.details,
+        schedule: schedule.map(|state| (state.job.every(), state.job.given_grace())),
+        may_start_twice,
+    };
+    facts.suggester.run_line(facts.key, &line)
 }
 
 /// The advice to run a job again.
@@ -101,6 +115,16 @@ impl<'a> Rerun<'a> {
 
     /// Returns a diagnosis with this advice, or with the reason why a new run has to wait.
     pub(super) fn diagnosis(&self, facts: Facts<'_>, kind: Trouble, headline: &str) -> Diagnosis {
+        // A host that waits for the key will not run such a job.
+        if let Some(host) = facts.host_of_only_run()
+            && !facts.is_held()
+        {
+            let step = format!(
+                "look at what the job had done on {host}; with --at-most-once, no host runs it again"
+            );
+            let command = self.who.and_then(|who| run_line(facts, who, true));
+            return with_choices(facts, Diagnosis::new(kind, headline, &step), command);
+        }
         if let Some(step) = step_while_busy(facts) {
             return Diagnosis::new(kind, headline, &step);
         }
@@ -116,6 +140,26 @@ impl<'a> Rerun<'a> {
             diagnosis.with_effect(&self.circumstances.join(", "))
         }
     }
+}
+
+/// Adds what a person can do once they know how far a job with `--at-most-once` had got.
+fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun: Option<String>) -> Diagnosis {
+    let resolve = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
+    let rerun = match rerun {
+        Some(command) => NextStep::Command(command),
+        None => NextStep::Sentence("run its crontab line with --trigger manual".to_owned()),
+    };
+    diagnosis
+        .and(FollowUp::new(
+            "if done",
+            "once the work is done",
+            NextStep::Command(resolve),
+        ))
+        .and(FollowUp::new(
+            "if safe",
+            "if it is safe to run it again",
+            rerun,
+        ))
 }
 
 /// Returns what to do instead of a new run, if somebody else has the key or is next in line.

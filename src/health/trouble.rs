@@ -95,6 +95,12 @@ impl Trouble {
         kinds.find(|kind| kind.policy().name == name)
     }
 
+    /// Returns whether a diagnosis of this kind may be [mild](super::Diagnosis::is_mild). The others
+    /// are told with a lower severity only during maintenance.
+    pub(super) fn can_be_mild(self) -> bool {
+        matches!(self, Self::Stuck | Self::Failing)
+    }
+
     pub(crate) fn policy(self) -> Policy {
         use AlertSeverity::{Critical, Warning};
         use Alerting::{Always, IfConfirmed, IfOverdue, OncePerGap};

@@ -84,7 +84,8 @@ pub(crate) struct Supervisor {
     interrupted: Option<i32>,
     /// When SIGTSTP last reached dblock itself.
     stop_forwarded_at: Option<Tick>,
-    was_cut_short: bool,
+    /// The signal that asked dblock to stop before the job was over.
+    stopped_by: Option<Sig>,
     /// Whether a signal has asked dblock to stop, so that somebody waits for its exit.
     is_told_to_stop: bool,
 }
@@ -104,7 +105,7 @@ impl Supervisor {
             suspended: false,
             interrupted: None,
             stop_forwarded_at: None,
-            was_cut_short: false,
+            stopped_by: None,
             is_told_to_stop: false,
         };
         let first = machine.handle_all(Vec::new(), now);
@@ -123,7 +124,18 @@ impl Supervisor {
     /// Returns whether a job that has to run once was told to stop. Whatever its status, it may
     /// have left its work half done.
     pub(crate) fn was_cut_short(&self) -> bool {
-        self.was_cut_short
+        self.plan.runs_once && self.stopped_by.is_some()
+    }
+
+    /// Returns the number of the signal with which somebody has stopped the run, through dblock or
+    /// from the keyboard.
+    pub(crate) fn stop_signal(&self) -> Option<i32> {
+        self.stopped_by.map(Sig::number).or(self.interrupted)
+    }
+
+    /// Returns whether the job is running, and nothing has asked it to stop.
+    pub(crate) fn is_undisturbed(&self) -> bool {
+        matches!(self.phase, RunPhase::Running)
     }
 
     /// Returns what the job may assume about its lease. Publish it before the actions
@@ -180,9 +192,12 @@ impl Supervisor {
         // A service manager signals dblock first, and the job right after it. If dblock finds both
         // the signal and the job's end, the job may have ended because it was told to.
         let has_ended = |event: &Event| matches!(event, Event::JobEnded(_));
-        let is_stop = |event: &Event| matches!(event, Event::Signal(sig) if sig.asks_to_stop());
-        if self.plan.runs_once && events.iter().any(has_ended) && events.iter().any(is_stop) {
-            self.was_cut_short = true;
+        let stop_signal = events.iter().find_map(|event| match event {
+            Event::Signal(sig) if sig.asks_to_stop() => Some(*sig),
+            _ => None,
+        });
+        if events.iter().any(has_ended) {
+            self.stopped_by = self.stopped_by.or(stop_signal);
         }
         for event in events {
             self.handle(event, now, &mut actions);
@@ -255,6 +270,7 @@ impl Supervisor {
             }
             RunPhase::Running if sig.asks_to_stop() => {
                 actions.push(Action::Forward(sig));
+                self.stopped_by = self.stopped_by.or(Some(sig));
                 self.begin_stop(StopReason::Signal, now + self.plan.kill_after);
             }
             RunPhase::Stopping(Stopping { kill_at, .. }) if sig.asks_to_stop() => {
@@ -374,7 +390,6 @@ impl Supervisor {
             RunPhase::Stopping(stopping) => Some(stopping.why.clone()),
             _ => return,
         };
-        self.was_cut_short |= self.plan.runs_once && why == Some(StopReason::Signal);
         let outcome = match (why, self.ended) {
             (Some(StopReason::Lost(loss)), ended) => Outcome::Lost(loss, ended),
             (_, None) => Outcome::Unseen,
@@ -412,7 +427,7 @@ impl Supervisor {
     }
 
     fn is_success(&self, outcome: &Outcome) -> bool {
-        self.plan.accepted.is_success(outcome) && !self.was_cut_short
+        self.plan.accepted.is_success(outcome) && !self.was_cut_short()
     }
 
     /// Appends the actions whose deadlines have passed.
@@ -465,7 +480,12 @@ impl Supervisor {
         let is_stuck = now - since >= ABANDON_AFTER;
         stopping.kill_at = now + if is_stuck { KILL_AGAIN.1 } else { KILL_AGAIN.0 };
         if since == now && matches!(stopping.why, StopReason::Signal | StopReason::Leftovers) {
-            actions.push(Action::Say(Note::Killing));
+            let first_signal = self
+                .stopped_by
+                .filter(|_| stopping.why == StopReason::Signal);
+            actions.push(Action::Say(Note::Killing(
+                first_signal.unwrap_or(Sig::Term),
+            )));
         }
         actions.push(Action::Kill(match stopping.why {
             StopReason::Leftovers => Scope::Group,

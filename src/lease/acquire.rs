@@ -400,7 +400,10 @@ impl Acquisition {
     /// Tries this slot, or a random one.
     fn acquire(&mut self, slot: Option<u16>, now: Tick) -> Step {
         let slot = slot.unwrap_or_else(|| self.rng.any_slot(&self.wanted));
-        let owner = self.rng.owner();
+        let mut owner = self.rng.owner();
+        if let Some(limit) = self.wanted.time_limit {
+            owner = owner.with_time_limit(limit);
+        }
         self.stray_rows.note_attempt(owner.clone());
         self.last_attempt_at = now;
         let mut terms = self.wanted.terms;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::lock::{Key, SHARED_SLOTS};
+use crate::lock::{Key, SHARED_SLOTS, TimeLimit};
 
 /// A UUID that identifies one grant. Each acquire attempt uses a new one, so a statement that the
 /// server executes after the client has given up cannot affect a later grant.
@@ -17,6 +17,10 @@ pub struct Owner(String);
 
 /// How many bytes of an owner id identify it in the id of a nested waiter.
 const LINK: usize = 3;
+
+/// The byte of an owner id that holds the run's [`TimeLimit`], and the version that began to use it.
+const TIME_LIMIT: usize = 12;
+const HAS_TIME_LIMIT: [u8; 3] = [0, 2, 3];
 
 /// The error for an invalid owner id.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -30,7 +34,7 @@ impl Owner {
         Self::from_random(uuid::Uuid::new_v4().into_bytes())
     }
 
-    /// Builds a version 8 UUID (RFC 9562) with 98 random bits and dblock's version in the last
+    /// Builds a version 8 UUID (RFC 9562) with 90 random bits and dblock's version in the last
     /// three bytes. This records each host's version in every store and in the history without an
     /// extra column.
     pub(crate) fn from_random(mut bytes: [u8; 16]) -> Self {
@@ -39,9 +43,25 @@ impl Owner {
             env!("CARGO_PKG_VERSION_MINOR"),
             env!("CARGO_PKG_VERSION_PATCH"),
         ];
+        bytes[TIME_LIMIT] = 0;
         bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
         let id = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         Self(id.to_string())
+    }
+
+    /// Returns this id for a run with `--timeout`.
+    pub(crate) fn with_time_limit(&self, limit: TimeLimit) -> Self {
+        let mut bytes = self.bytes().unwrap_or_default();
+        bytes[TIME_LIMIT] = limit.to_byte();
+        Self(uuid::Uuid::from_bytes(bytes).to_string())
+    }
+
+    /// Returns the limit of the run that has this id, if it is known to have one.
+    pub(crate) fn time_limit(&self) -> Option<TimeLimit> {
+        if self.dblock_version()? < HAS_TIME_LIMIT {
+            return None;
+        }
+        TimeLimit::from_byte(self.bytes()?[TIME_LIMIT])
     }
 
     /// Returns this id with the first digits of the two innermost of some enclosing leases in
@@ -137,6 +157,8 @@ impl Ttl {
     /// The minimum TTL. Anything shorter leaves no time for a renewal, the grace period and the
     /// safety margin.
     pub const MIN: Duration = Duration::from_secs(1);
+    /// The TTL of a command without `--ttl`.
+    pub(crate) const DEFAULT: Duration = Duration::from_secs(30);
     /// The maximum TTL.
     pub const MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 

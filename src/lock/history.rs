@@ -69,6 +69,15 @@ impl Ending {
         }
     }
 
+    /// Returns whether the ending alone shows that a run was interrupted. If dblock was asked to
+    /// stop, the ending is usually the job's own.
+    pub(crate) fn is_interruption(self) -> bool {
+        matches!(
+            self,
+            Self::Lost | Self::Revoked | Self::Interrupted | Self::Expired
+        )
+    }
+
     /// Parses a stored name. Unknown names map to [`Ending::Error`].
     #[must_use]
     pub fn from_store(word: &str) -> Self {
@@ -172,21 +181,40 @@ impl Entry {
     /// The `reason` of the entry that `dblock retire` adds. It is a stored format as well.
     const RETIRED: &str = "retired";
 
-    /// Returns the entry that closes a series of failures. To every version it is a run that a
-    /// program has released, which is neither a success nor a failure.
+    /// How the `reason` of the entry that `dblock resolve` adds begins. That too is a stored format.
+    const RESOLVED: &str = "resolved: ";
+
+    /// Returns the entry that `dblock retire` adds.
     pub(crate) fn retirement(last_run: &Grant, by: Claimant) -> Self {
+        Self::end_of_failures(last_run, by, Self::RETIRED)
+    }
+
+    /// Returns the entry that `dblock resolve` adds.
+    pub(crate) fn resolution(last_run: &Grant, by: Claimant, why: &str) -> Self {
+        Self::end_of_failures(last_run, by, &format!("{}{why}", Self::RESOLVED))
+    }
+
+    /// Returns an entry that closes a series of failures. To every version it is a run that a
+    /// program has released, which is neither a success nor a failure.
+    fn end_of_failures(last_run: &Grant, by: Claimant, reason: &str) -> Self {
         let grant = Grant {
             owner: Owner::generate(),
             ..last_run.clone()
         };
         Self {
-            reason: Some(Self::RETIRED.to_owned()),
+            reason: Some(fit(reason)),
             ..Self::new(grant, Kind::Run, by, Ending::Released)
         }
     }
 
     pub(crate) fn is_retirement(&self) -> bool {
         self.ending == Ending::Released && self.reason.as_deref() == Some(Self::RETIRED)
+    }
+
+    /// Returns why a person has resolved the key, if this entry says that one has.
+    pub(crate) fn why_resolved(&self) -> Option<&str> {
+        let reason = self.reason.as_deref()?.strip_prefix(Self::RESOLVED)?;
+        (self.ending == Ending::Released).then_some(reason)
     }
 
     /// Returns whether the job exited with 0, or with another status that counts as a success.

@@ -12,6 +12,7 @@ mod request;
 mod row;
 pub mod rules;
 mod slots;
+mod time_limit;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
@@ -27,8 +28,10 @@ pub(crate) use slots::SCHEDULE_SLOTS;
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT,
-    RETIRED_SLOTS, SHARED, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot,
+    REPEATS_SLOT, RESOLUTION_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS, VARIANTS_SLOT,
+    is_state_slot,
 };
+pub(crate) use time_limit::TimeLimit;
 
 // These are the public paths of types that `schedule/` defines. dblock imports them from there.
 #[deprecated = "use `ScheduleState`"]

@@ -20,32 +20,37 @@ pub(crate) const ONCE_SLOT: u16 = JOURNAL_SLOT - 1;
 /// The slot of the row that remembers the highest `--order`.
 pub(crate) const ORDER_SLOT: u16 = JOURNAL_SLOT - 2;
 
-/// The slots of three more records of a scheduled job. They lie below those of shared holders,
+/// The slots of further records of a scheduled job. They lie below those of shared holders,
 /// because version 0.2.1 takes only that range for state, and so leaves them alone.
 pub(crate) const ORIGINS_SLOT: u16 = SHARED_SLOTS.start - 1;
 pub(crate) const COVERAGE_SLOT: u16 = SHARED_SLOTS.start - 2;
 pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
+pub(crate) const REPEATS_SLOT: u16 = SHARED_SLOTS.start - 4;
+pub(crate) const RESOLUTION_SLOT: u16 = SHARED_SLOTS.start - 5;
 
 /// The slots of the pages of a ledger, under the key of a receiver of alerts.
-pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..VARIANTS_SLOT;
+pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..RESOLUTION_SLOT;
 
 /// The slots of all records of a scheduled job.
 #[cfg(any(feature = "net", feature = "sqlite"))]
-pub(crate) const SCHEDULE_SLOTS: [u16; 5] = [
+pub(crate) const SCHEDULE_SLOTS: [u16; 7] = [
     SCHEDULE_SLOT,
     JOURNAL_SLOT,
     ORIGINS_SLOT,
     COVERAGE_SLOT,
     VARIANTS_SLOT,
+    REPEATS_SLOT,
+    RESOLUTION_SLOT,
 ];
 
 /// The slots that `dblock retire` clears.
-pub(crate) const RETIRED_SLOTS: [u16; 7] = [
+pub(crate) const RETIRED_SLOTS: [u16; 8] = [
     SCHEDULE_SLOT,
     JOURNAL_SLOT,
     ORIGINS_SLOT,
     COVERAGE_SLOT,
     VARIANTS_SLOT,
+    RESOLUTION_SLOT,
     ONCE_SLOT,
     ORDER_SLOT,
 ];

@@ -144,3 +144,9 @@ pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
     let length = io::stdin().read_line(&mut answer)?;
     Ok((length > 0).then(|| answer.trim().to_owned()))
 }
+
+/// Asks a question to which only a yes counts.
+pub(crate) fn confirm(question: &str) -> io::Result<bool> {
+    let answer = ask(&format!("{question} Type yes to confirm: "))?;
+    Ok(["y", "yes"].contains(&answer.unwrap_or_default().to_lowercase().as_str()))
+}

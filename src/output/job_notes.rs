@@ -6,6 +6,7 @@ use super::console::Console;
 use super::text::{exactly, rough};
 use crate::job::supervisor::{Naming, Note};
 use crate::lock::Key;
+use crate::system::signals;
 
 impl Console {
     /// Reports the remaining processes of a job.
@@ -32,7 +33,7 @@ impl Console {
             Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => false,
             // Trouble that may be transient is not worth an email.
             Note::RenewalsFailing(..) | Note::Recovered => !self.mailed,
-            Note::Killing | Note::LostBefore | Note::NotReleased(..) => true,
+            Note::Killing(_) | Note::LostBefore | Note::NotReleased(..) => true,
         };
         let line = sentence(key, note);
         if is_warning {
@@ -53,9 +54,10 @@ fn sentence(key: &Key, note: &Note) -> String {
         ),
         Note::Recovered => format!("renewing \"{key}\" works again"),
         Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
-        Note::Killing => {
+        Note::Killing(sig) => {
+            let signal = signals::name(sig.number());
             format!(
-                "the job under \"{key}\" did not end in time after SIGTERM, killing it; \
+                "the job under \"{key}\" did not end in time after {signal}, killing it; \
                      --kill-after gives it longer"
             )
         }

@@ -12,12 +12,12 @@ pub(crate) mod table;
 pub(crate) mod text;
 
 pub(crate) use console::{
-    Console, JsonLog, ProgressLine, ask, can_ask, deliver, explain, is_attended, log_as_json,
-    paragraph, print,
+    Console, JsonLog, ProgressLine, ask, can_ask, confirm, deliver, explain, is_attended,
+    log_as_json, paragraph, print,
 };
 pub(crate) use json_text::{JsonArray, json, json_line};
 pub(crate) use screen::Screen;
 pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped, waiting, why_ended};
 pub(crate) use store_options::{store_options, suggest_with};
-pub(crate) use suggester::{Suggester, on_key, run_line};
+pub(crate) use suggester::{RunLine, Suggester, duration_word, on_key};
 pub(crate) use text::{after, exactly, now_in_rfc3339, plain, rough};

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use super::suggester::on_key;
 use super::text::{after, moment_in_zone, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
 use crate::masking::{shown_command, without_passwords};
 use crate::records::journal::Missed;
+use crate::records::repeats::Restart;
 use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Every, ScheduleState, SkipReason};
 use crate::store::{Place, StoreError};
@@ -73,6 +75,20 @@ pub(crate) fn skipped(
                 format!("it has used up its tries ({count}); leave out --tries to run it now");
             not_run(key, due, &why)
         }
+        SkipReason::AlreadyStarted { host } => {
+            let why = format!(
+                "it was already started on {host}, and has --at-most-once; see '{}'",
+                on_key("status", key)
+            );
+            not_run(key, due, &why)
+        }
+        SkipReason::TooLate => {
+            let why = "it is later than --wait allows; add --trigger manual to run it now";
+            not_run(key, due, why)
+        }
+        SkipReason::Resolved { by } => {
+            format!("\"{key}\" was resolved by {by}; leave out --every to run it now")
+        }
     }
 }
 
@@ -86,6 +102,20 @@ pub(crate) fn not_run(key: &Key, due: &Due, why: &str) -> String {
 pub(crate) fn not_run_yet(key: &Key, due: &Due, error: &StoreError) -> String {
     let at = moment_in_zone(due.at, clock::host_time());
     format!("\"{key}\" was due at {at} and is still waiting for the store: {error}")
+}
+
+/// Describes a due time whose job was started again.
+pub(crate) fn restart(restart: &Restart, now: HostTime) -> String {
+    let on = |host: &Option<String>| {
+        host.as_ref()
+            .map_or(String::new(), |host| format!(" on {host}"))
+    };
+    format!(
+        "the run due at {} was interrupted{}, and started again{}",
+        moment_in_zone(restart.due, now),
+        on(&restart.from),
+        on(&restart.to)
+    )
 }
 
 /// Explains why `--once` or `--order` does not run a job.

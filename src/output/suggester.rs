@@ -1,8 +1,12 @@
 //! Commands that dblock suggests, ready to paste into a shell in any directory.
 
+use std::time::Duration;
+
 use super::store_options::store_options;
 use super::text::{plain, shell_word};
 use crate::lock::Key;
+use crate::records::RunDetails;
+use crate::schedule::Every;
 
 /// Writes commands for one store. The default writes them for the store that dblock finds by itself.
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,19 +30,64 @@ impl Suggester {
         format!("dblock {command} {option}{key}{}", self.store_options)
     }
 
-    /// Returns the command that runs a job under its key in a directory, if the job can be printed
-    /// as it is.
-    pub(crate) fn run_line(self, key: &Key, job: &str, directory: &str) -> Option<String> {
+    /// Returns the command that runs a job under its key, if the job can be printed as it is.
+    pub(crate) fn run_line(self, key: &Key, line: &RunLine<'_>) -> Option<String> {
+        let RunLine { job, details, .. } = *line;
         if plain(job) != job {
             return None;
         }
+        let directory = shell_word(line.directory);
+        let zone = details
+            .zone
+            .iter()
+            .map(|zone| format!("TZ={} ", shell_word(zone)));
+        let zone = String::from_iter(zone);
         let gap = if is_like_an_option(key) { '=' } else { ' ' };
         let key = shell_word(key.as_str());
-        let directory = shell_word(directory);
-        let options = self.store_options;
+        let words = line
+            .options()
+            .into_iter()
+            .map(|word| format!(" {}", shell_word(&word)));
+        let options = String::from_iter(words) + self.store_options;
         Some(format!(
-            "cd {directory} && dblock run --key{gap}{key}{options} -- {job}"
+            "cd {directory} && {zone}dblock run --key{gap}{key}{options} -- {job}"
         ))
+    }
+}
+
+/// What a person needs to run a job as its line would.
+#[derive(Debug)]
+pub(crate) struct RunLine<'a> {
+    pub job: &'a str,
+    pub directory: &'a str,
+    pub details: &'a RunDetails,
+    /// Its `--every` and `--grace`. The run records them, so it has to repeat both.
+    pub schedule: Option<(Every, Option<Duration>)>,
+    /// Whether the command may start a job with `--at-most-once` a second time. A host may run the
+    /// job before the command is pasted, so that needs a warning.
+    pub may_start_twice: bool,
+}
+
+impl RunLine<'_> {
+    fn options(&self) -> Vec<String> {
+        let is_limit = |option: &String| option == "--at-most-once";
+        let mut own = self.details.options.clone();
+        let Some((every, grace)) = &self.schedule else {
+            own.retain(|option| !is_limit(option));
+            return own;
+        };
+        let every = match every {
+            Every::Calendar(calendar) => calendar.to_string(),
+            Every::Interval(length) => duration_word(*length),
+        };
+        let mut options = vec!["--every".to_owned(), every];
+        if let Some(grace) = grace {
+            options.extend(["--grace".to_owned(), duration_word(*grace)]);
+        }
+        if self.may_start_twice || !own.iter().any(is_limit) {
+            options.extend(["--trigger", "manual"].map(str::to_owned));
+        }
+        [options, own].concat()
     }
 }
 
@@ -47,9 +96,20 @@ pub(crate) fn on_key(command: &str, key: &Key) -> String {
     Suggester::current().on_key(command, key)
 }
 
-/// [`Suggester::run_line`] for the store that this command uses.
-pub(crate) fn run_line(key: &Key, job: &str, directory: &str) -> Option<String> {
-    Suggester::current().run_line(key, job, directory)
+/// Returns a length of time as the value of an option.
+pub(crate) fn duration_word(length: Duration) -> String {
+    let millis = length.as_millis();
+    let units = [
+        (86_400_000, "d"),
+        (3_600_000, "h"),
+        (60_000, "m"),
+        (1000, "s"),
+    ];
+    let unit = units
+        .into_iter()
+        .find(|(size, _)| millis.is_multiple_of(*size));
+    let (size, name) = unit.unwrap_or((1, "ms"));
+    format!("{}{name}", millis / size)
 }
 
 fn is_like_an_option(key: &Key) -> bool {

@@ -68,12 +68,21 @@ pub(super) fn write_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, n
 where
     T: Serialize + DeserializeOwned + Default + PartialEq,
 {
-    let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
-        return;
-    };
-    if is_default(record) {
+    if !is_default(record) {
+        update_beside_schedule(rows, slot, record, now);
+    } else if rows.contains_key(&SCHEDULE_SLOT) {
         rows.remove(&slot);
-    } else if *record != read_beside_schedule(rows, slot) {
+    }
+}
+
+/// Writes such a record if it has changed, even if it has become empty.
+pub(super) fn update_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, now: Now)
+where
+    T: Serialize + DeserializeOwned + Default + PartialEq,
+{
+    if let Some(schedule) = rows.get(&SCHEDULE_SLOT)
+        && *record != read_beside_schedule(rows, slot)
+    {
         let row = json_row(&schedule.grant.key, slot, &encode(record), now);
         rows.insert(slot, row);
     }

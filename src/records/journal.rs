@@ -89,7 +89,7 @@ pub(crate) struct DueRecord {
     pub manual: bool,
     /// The starts that found the job still to be done, counted until the queue is full.
     pub starts: u8,
-    /// The runs that never ended, apart from the last one.
+    /// The runs that were interrupted, apart from the last one.
     #[serde(skip_serializing_if = "is_default")]
     pub deaths: u16,
     /// Whether a run has succeeded.
@@ -112,6 +112,8 @@ pub(crate) struct RunRecord {
     pub job: JobIdentity,
     #[serde(skip_serializing_if = "is_default")]
     pub manual: bool,
+    /// Whether it has had a result of its own. An interrupted run never has, so every version treats
+    /// it like one whose host has died.
     pub ended: bool,
 }
 

@@ -49,9 +49,10 @@ pub(crate) struct Story {
     /// Whether one of them has been told a second time.
     #[serde(rename = "returned", skip_serializing_if = "is_default")]
     pub has_returned: bool,
-    /// Whether the present trouble is planned maintenance.
+    /// Whether the present trouble was told with less than the severity of its kind: it is planned
+    /// maintenance, or a mild case. Version 0.2.2 keeps this field, and takes both for maintenance.
     #[serde(rename = "planned", skip_serializing_if = "is_default")]
-    pub is_planned: bool,
+    pub is_downgraded: bool,
     /// Whether the job has had a schedule during this story.
     #[serde(rename = "scheduled", skip_serializing_if = "is_default")]
     pub is_scheduled: bool,
@@ -130,6 +131,11 @@ impl Ledger {
     pub(crate) fn is_key(key: &Key) -> bool {
         let rest = key.as_str().strip_prefix(Self::KEY_PREFIX);
         rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    }
+
+    /// Returns what stands for a receiver in the records of a job.
+    pub(crate) fn checksum(receiver: &Key) -> u32 {
+        crc32fast::hash(receiver.as_str().as_bytes())
     }
 
     /// Returns the key of a row that is a page of some ledger.

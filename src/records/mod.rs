@@ -7,7 +7,8 @@
 //! | 65533 | [`Journal`] | JSON across the four text columns |
 //! | 65532, 65531 | the [`Mark`] of `--once`, and that of `--order` | the run that set it |
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
-//! | 1000 to 59996 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
+//! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
+//! | 1000 to 59994 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
 
@@ -19,7 +20,10 @@ mod ledger;
 mod mark;
 mod note;
 pub(crate) mod origins;
+pub(crate) mod repeats;
+mod resolution;
 mod retire;
+mod run_details;
 mod schedule_row;
 mod stamp;
 pub(crate) mod variants;
@@ -31,7 +35,10 @@ pub(crate) use ledger::{Ledger, LedgerEntry, Story};
 pub(crate) use mark::{Condition, Mark, MarkCheck, MarkKind};
 pub(crate) use note::ScheduleNote;
 pub(crate) use origins::{Origin, Origins};
+pub(crate) use repeats::Repeats;
+pub(crate) use resolution::Resolution;
 pub use retire::retire;
+pub(crate) use run_details::RunDetails;
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use stamp::Stamp;
 pub(crate) use variants::Variants;

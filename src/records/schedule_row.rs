@@ -8,6 +8,8 @@
 //! | `acquired_at` | the end of the last success, or else when the row was made |
 //! | `token` | the token of the last success, or else of the run that made the row, or else 1 |
 //! | `note` | the [`ScheduleNote`] |
+//!
+//! After `dblock resolve`, the row looks like that of a success on the host `(resolved)`.
 
 use std::time::Duration;
 
@@ -16,6 +18,8 @@ use super::note::ScheduleNote;
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Entry, Grant, Key, Now, Owner, Row, SCHEDULE_SLOT, Token};
 use crate::system::moment::StoreTime;
+
+const RESOLVED: &str = "(resolved)";
 
 /// A copy of a schedule's row. It wraps the whole row, so that a change leaves all other columns
 /// as they were, including the owner id.
@@ -34,19 +38,32 @@ impl ScheduleRow {
     /// Returns a key's row as the end of a run leaves it. A failure only makes sure that there is
     /// a row.
     pub(crate) fn after_run(rows: &Rows, run: &Entry, now: Now) -> Self {
-        let mut new = Self::blank(&run.grant.key, run.grant.token, now);
+        let new = Self::blank(&run.grant.key, run.grant.token, now);
         let stored = Self::read(rows);
         if !run.succeeded() {
             return stored.unwrap_or(new);
         }
-        // A success replaces the row, and so gives it a new time, token and owner id.
-        new.0.claimant.host.clone_from(&run.claimant.host);
+        new.succeeding(stored, &run.claimant.host)
+    }
+
+    /// Returns the row as `dblock resolve` leaves it.
+    pub(crate) fn resolved(self, now: Now) -> Self {
+        Self::blank(self.key(), self.token(), now).succeeding(Some(self), RESOLVED)
+    }
+
+    pub(super) fn is_resolved(&self) -> bool {
+        self.last_host() == Some(RESOLVED)
+    }
+
+    /// Fills in a blank row. A success replaces the stored one, and so has a new time and owner id.
+    fn succeeding(mut self, stored: Option<Self>, host: &str) -> Self {
+        host.clone_into(&mut self.0.claimant.host);
         if let Some(Self(stored)) = stored {
-            new.0.ttl = stored.ttl;
-            new.0.claimant.command = stored.claimant.command;
-            new.0.claimant.note = stored.claimant.note;
+            self.0.ttl = stored.ttl;
+            self.0.claimant.command = stored.claimant.command;
+            self.0.claimant.note = stored.claimant.note;
         }
-        new
+        self
     }
 
     fn blank(key: &Key, token: Token, now: Now) -> Self {

@@ -8,7 +8,7 @@ use super::decision::skip_reason::SkipReason;
 use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now};
-use crate::records::ScheduleRow;
+use crate::records::{ScheduleNote, ScheduleRow};
 
 impl CheckIn {
     /// Records the start, and returns the schedule state with the answer.
@@ -29,12 +29,17 @@ impl CheckIn {
         // that success, and would soon call the job overdue.
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
         if is_unknown_job && !is_done {
-            row.write(rows);
+            row.clone().write(rows);
             state.job.journal.set_grace_and_offset(&answer.due);
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.due) {
             row.set_times(answer.due.period(), answer.due.cron_expression());
+            row.clone().write(rows);
+        }
+        if let Some(note) = state.note_of_abandoned_run(self.stage, &answer) {
+            row.set_note(note);
             row.write(rows);
         }
+        state.job.repeats.clone().write(rows, now);
         state.coverage.clone().write(rows, now);
         state.evidence.clone().write(rows, now);
         if state.job.journal != stored_journal {
@@ -58,22 +63,36 @@ impl ScheduleState {
         // Before a run begins, because the advice compares the start with the last run.
         let mut observer = Observer::new(&mut self.job, &mut self.evidence);
         let mut remarks = observer.observe(stage, &decision, &holders);
+        let mut due = decision.due.clone();
         if let Some(token) = decision.begins_run(stage) {
-            self.job.journal.begin_run(due, token);
+            self.job.begin_run(&mut due, token);
         }
 
         self.follow_block(&holders);
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
         remarks.is_block_reported =
-            gives_up && !due.attended && self.has_reported_block(due, &holders);
+            gives_up && !due.attended && self.has_reported_block(&due, &holders);
         remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
-            due: decision.due,
+            due,
             holders,
             skip_reason: decision.skip_reason,
             polls: decision.polls,
             remarks,
         }
+    }
+
+    /// Returns the note for a dead run that `--at-most-once` keeps this start from taking over. The
+    /// start has replaced its lease, which in a store without a history was the only trace of it.
+    fn note_of_abandoned_run(&self, stage: Stage, answer: &CheckedIn) -> Option<ScheduleNote> {
+        let (Stage::Granted(_), Some(SkipReason::AlreadyStarted { .. })) =
+            (stage, &answer.skip_reason)
+        else {
+            return None;
+        };
+        let run = self.job.interrupted_run(&answer.due)?;
+        let is_news = run.token > self.job.note.token;
+        is_news.then(|| self.job.note_after_death(run, &answer.due))
     }
 }
 

@@ -1,6 +1,6 @@
 //! What the end of a run records in the schedule's note and in the journal.
 
-use super::decision::due::Due;
+use super::decision::due::{Course, Due};
 use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
@@ -13,7 +13,7 @@ use crate::records::{Journal, ScheduleRow};
 pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     let stored = ScheduleRow::read(rows);
     let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, due, now));
-    let state = ScheduleState::from_records(&stored, rows, now);
+    let mut state = ScheduleState::from_records(&stored, rows, now);
     if state.job.is_stale(entry, due) {
         return;
     }
@@ -24,6 +24,8 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     let (coverage, gap) = state.coverage_after(entry, due, stored.token());
     state.journal_after(entry, due, gap).write(rows, now);
     coverage.write(rows, now);
+    state.job.note_course(due, entry.grant.token);
+    state.job.repeats.write(rows, now);
 }
 
 /// Records the end of a run that has no due time. A success makes up for the last due time, but
@@ -36,6 +38,10 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
         if journal != before.job.journal {
             journal.write(rows, now);
         }
+        // A long job may share its lock with a short one that is scheduled.
+        let mut coverage = before.coverage.clone();
+        coverage.long_run = before.long_run_after(entry);
+        coverage.write(rows, now);
     }
     last_success::note_end(rows, entry, now);
 }
@@ -63,7 +69,8 @@ impl ScheduleState {
         if let Some(run) = &mut journal.run
             && run.token == entry.grant.token.0
         {
-            run.ended = true;
+            // A person may stop their own runs as often as they like.
+            run.ended = due.course != Course::Interrupted || due.attended;
         }
         if entry.succeeded() {
             journal.record_or_add(due).done = true;

@@ -10,7 +10,7 @@ use crate::records::coverage::{LongRun, Overrun};
 
 /// A long run is remembered for more than a week, because work often has a weekly rhythm, and for
 /// as many periods as the history is read.
-const REMEMBERED: Duration = DAY.saturating_mul(8);
+pub(crate) const LONG_RUN_REMEMBERED: Duration = DAY.saturating_mul(8);
 const PERIODS_REMEMBERED: u32 = 20;
 
 impl ScheduleState {
@@ -26,7 +26,8 @@ impl ScheduleState {
     }
 
     fn long_run(&self) -> Option<LongRun> {
-        let remembered = REMEMBERED.max(self.job.interval().saturating_mul(PERIODS_REMEMBERED));
+        let remembered =
+            LONG_RUN_REMEMBERED.max(self.job.interval().saturating_mul(PERIODS_REMEMBERED));
         let is_recent = |run: &LongRun| self.job.now.since(run.ended) <= remembered;
         self.coverage.long_run.filter(is_recent)
     }

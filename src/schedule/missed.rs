@@ -17,8 +17,8 @@ pub(super) const MISSED_MAX: usize = 1000;
 /// How much missed due times matter, the least first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MissKind {
-    /// A later run has succeeded within a `--grace` that allows for that.
-    WithinGrace,
+    /// A later run has succeeded within a `--grace` that allows for that, or a person has resolved them.
+    Harmless,
     /// A block with an end has covered them.
     Planned,
     Lost,
@@ -89,7 +89,7 @@ impl ScheduleState {
         if self.job.tolerates_failure(first)
             && !self.job.is_past_grace(first, self.job.next_due(last))
         {
-            MissKind::WithinGrace
+            MissKind::Harmless
         } else if self.is_maintenance(first, last) {
             MissKind::Planned
         } else {

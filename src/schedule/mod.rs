@@ -10,7 +10,8 @@
 //! | file | records |
 //! |---|---|
 //! | `check_in.rs`, `check_out.rs` | a start, and the end of a run |
-//! | `declaration.rs` | what `dblock crontab --declare` says |
+//! | `restarts.rs` | the beginning of a run, and that it repeats an interrupted one |
+//! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
 //! | `identity.rs` | the digests of a start's command and host |
@@ -29,6 +30,8 @@ mod identity;
 mod long_runs;
 mod maintenance;
 mod missed;
+mod resolve;
+mod restarts;
 mod state;
 #[cfg(test)]
 mod stored_format_tests;
@@ -38,14 +41,17 @@ pub(crate) use check_out::{note_run, note_unscheduled, release};
 pub use decision::calendar::Calendar;
 pub(crate) use decision::calendar::named_zone;
 pub(crate) use decision::decide::{CheckIn, Stage};
-pub(crate) use decision::due::default_grace;
+pub(crate) use decision::due::{Course, default_grace};
 pub use decision::due::{Due, Every};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;
 pub(crate) use decision::overdue::is_usual;
 pub use decision::skip_reason::SkipReason;
 pub(crate) use declaration::{Declarer, declare};
+pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;
 pub(crate) use missed::{MissKind, note_told};
+pub(crate) use resolve::{has_job, resolve};
+pub(crate) use restarts::note_restarts_told;
 pub(crate) use state::CheckedIn;
 pub use state::ScheduleState;

@@ -70,6 +70,23 @@ impl ScheduleState {
         }
     }
 
+    /// Chooses among the answers to one check-in. A server of a quorum may have missed the last runs.
+    pub(crate) fn decisive(mut copies: Vec<Self>) -> Option<Self> {
+        copies.sort_by_key(Self::staleness);
+        let skips = |copy: &Self| copy.answer.as_ref()?.skip_reason.clone();
+        // One that has missed the beginning of a run, or a resolution, has just recorded a run of its
+        // own, and so looks as new.
+        let forbids_run = |copy: &Self| {
+            matches!(
+                skips(copy),
+                Some(SkipReason::AlreadyStarted { .. } | SkipReason::Resolved { .. })
+            )
+        };
+        let veto = copies.iter().position(forbids_run);
+        let chosen = veto.filter(|_| skips(&copies[0]).is_none()).unwrap_or(0);
+        copies.into_iter().nth(chosen)
+    }
+
     /// Orders copies of one schedule state, the most recent first.
     pub(crate) fn staleness(&self) -> impl Ord + use<> {
         let newest = std::cmp::Reverse((self.job.note.token, self.job.journal.revision));
@@ -86,5 +103,40 @@ impl ScheduleState {
     /// no connection.
     pub(crate) fn polls(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.polls)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Token;
+    use crate::schedule::fixtures::{TestKey, key_name, now, start};
+    use crate::schedule::{CheckIn, Stage};
+
+    #[test]
+    fn one_server_that_knows_of_an_earlier_run_keeps_a_job_from_running_twice() {
+        let once_on = |host, id| {
+            let mut due = start(host, "report", 120);
+            (due.at_most_once, due.id) = (true, id);
+            due
+        };
+        let [mut missed_it, mut knows] = [(); 2].map(|()| TestKey::with_successes(&[60]));
+        knows.check_in(&once_on("web-1", 1), Stage::Granted(Token(2)), 120);
+        let call = CheckIn {
+            key: key_name(),
+            due: once_on("web-2", 2),
+            waited: std::time::Duration::ZERO,
+            stage: Stage::Granted(Token(3)),
+        };
+        let copies =
+            [&mut missed_it, &mut knows].map(|server| call.apply(&mut server.rows, now(121)));
+        let answer = ScheduleState::decisive(copies.into()).and_then(|state| state.answer);
+        let skip_reason = answer.expect("an answer").skip_reason;
+        assert_eq!(
+            skip_reason,
+            Some(SkipReason::AlreadyStarted {
+                host: "web-1".into()
+            })
+        );
     }
 }

@@ -16,10 +16,12 @@ use crate::records::journal::{
     CommandDifference, Declaration, DueRecord, Missed, RunRecord, WrongClock,
 };
 use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
+use crate::records::repeats::{BegunRun, Restart};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, Story};
 use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
+use crate::records::{Repeats, Resolution};
 use crate::system::moment::{Clock, HostTime, Moment};
 
 const NOW: Now = Now { clock: 0, day: 0 };
@@ -401,7 +403,7 @@ fn page_of_a_ledger_with_a_story() {
             heard: Some("LATE".into()),
             unconfirmed: Some("LATE".into()),
             has_returned: true,
-            is_planned: true,
+            is_downgraded: true,
             is_scheduled: true,
             calm_since: Some(time(2)),
             calm_needed: 3,
@@ -604,4 +606,59 @@ fn the_coverage_has_the_longest_run_and_the_last_maintenance() {
     let json =
         r#"{"long_run":{"took":1,"ended":2},"maintenance":{"from":3,"until":4,"reporter":5}}"#;
     assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
+}
+
+#[test]
+fn repeats_of_a_job_that_was_started_again() {
+    let text = r#"{"begun":[{"at":1799110800000,"until":1799154000000,"line":1505276350,"start":7,"host":"web-1"}],"unstarted":5,"stopped":6,"limited":true,"restarts":[{"due":1799110800000,"from":"web-1","to":"web-2","limited":true,"told":[42]}]}"#;
+    let due = time(1_799_110_800_000);
+    let repeats = Repeats {
+        begun: vec![BegunRun {
+            stamp: night(due),
+            start: 7,
+            host: "web-1".into(),
+        }],
+        unstarted: 5,
+        stopped: 6,
+        is_limited: true,
+        restarts: vec![Restart {
+            due,
+            from: Some("web-1".into()),
+            to: Some("web-2".into()),
+            is_limited: true,
+            told_to: vec![42],
+        }],
+    };
+    let (schedule, record) = (row(65534, [""; 4]), row(59996, [text, "", "", ""]));
+    assert_eq!(
+        Repeats::read(&Rows::from([schedule.clone(), record.clone()])),
+        repeats
+    );
+    let mut written = Rows::from([schedule]);
+    repeats.write(&mut written, NOW);
+    assert_stored(&written, record);
+}
+
+#[test]
+fn resolution_counts_until_the_next_success() {
+    let text = r#"{"by":"ann@web-1","reason":"by hand","at":1799230000000,"since":1799197200000,"interval":86400000,"success":["web-2",1799110860000],"last_due":1799110800000}"#;
+    let resolution = Resolution {
+        by: "ann@web-1".into(),
+        reason: "by hand".into(),
+        at: time(1_799_230_000_000),
+        since: Some(time(1_799_197_200_000)),
+        interval: Some(86_400_000),
+        success: Some(("web-2".into(), time(1_799_110_860_000))),
+        last_due: Some(time(1_799_110_800_000)),
+    };
+    let record = row(59995, [text, "", "", ""]);
+    let read = |last_host| {
+        let rows = Rows::from([row(65534, [last_host, "", "", ""]), record.clone()]);
+        Resolution::read(&ScheduleRow::read(&rows).expect("a schedule"), &rows)
+    };
+    assert_eq!(read("(resolved)").as_ref(), Some(&resolution));
+    assert_eq!(read("web-2"), None);
+    let mut written = Rows::from([row(65534, [""; 4])]);
+    resolution.write(&mut written, NOW);
+    assert_stored(&written, record);
 }

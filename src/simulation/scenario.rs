@@ -58,6 +58,7 @@ impl World {
                 ..Claimant::default()
             },
             wait_limit: self.options.wait_limit,
+            time_limit: None,
             outwaits_settling: false,
             contact: 5 * SECOND,
         };

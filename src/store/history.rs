@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::lock::Entry;
+use crate::records::RunDetails;
 
 /// Whether runs delete old history.
 #[derive(Clone, Copy, Debug, Default)]
@@ -89,4 +90,16 @@ pub struct RunContext {
     pub(crate) due: Option<String>,
     /// The working directory, which a command to repeat the run needs.
     pub(crate) directory: Option<String>,
+    pub(crate) details: RunDetails,
+}
+
+impl RunContext {
+    /// Returns what the tables of versions 0.2.1 and 0.2.2 have room for.
+    #[cfg(any(feature = "mysql", feature = "postgres"))]
+    pub(super) fn without_details(&self) -> Self {
+        Self {
+            details: RunDetails::default(),
+            ..self.clone()
+        }
+    }
 }

@@ -189,10 +189,8 @@ impl<B: Backend> Store for B {
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
         let rule = |rows: &mut Rows, now| start.apply(rows, now);
         let states = Records::amend(self, &start.key, Amendment::Decision, rule)?;
-        // A server of a quorum may have missed the last runs.
-        let newest = states.into_iter().min_by_key(ScheduleState::staleness);
-        let state =
-            newest.ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
+        let state = ScheduleState::decisive(states)
+            .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
         if state.polls() {
             self.pause_until_next_poll();
         }

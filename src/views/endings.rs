@@ -2,11 +2,13 @@
 
 use crate::lock::{Ending, Entry};
 use crate::masking::without_passwords;
+use crate::records::RunDetails;
 use crate::system::signals;
 
 /// Returns how a lease ended, in a word or two.
 pub(super) fn outcome(entry: &Entry) -> String {
     match (entry.ending, entry.status, entry.signal) {
+        _ if entry.why_resolved().is_some() => "resolved".to_owned(),
         (Ending::Exited, Some(0), _) => "ok".to_owned(),
         (_, Some(status), _) if entry.succeeded() => format!("ok ({status})"),
         (Ending::Exited, Some(status), _) => format!("failed ({status})"),
@@ -36,4 +38,15 @@ pub(super) fn reason(entry: &Entry) -> Option<String> {
     let text = text.replace(&format!(" on {key}"), "");
     let bare = text.strip_prefix(&format!("{key} was "));
     Some(bare.unwrap_or(&text).to_owned())
+}
+
+/// Says that somebody has stopped a run, which its ending does not show.
+pub(super) fn stop(details: &RunDetails) -> Option<String> {
+    Some(format!("interrupted by {}", details.stopped_by.as_ref()?))
+}
+
+/// Says that a run has taken over from an interrupted one.
+pub(super) fn restart(details: &RunDetails) -> Option<String> {
+    let host = details.restart_of.as_ref()?;
+    Some(format!("started again after an interruption on {host}"))
 }

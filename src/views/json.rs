@@ -123,10 +123,14 @@ pub(crate) struct HistoryRow<'a> {
     renewals: u64,
     output: Option<&'a str>,
     due: Option<&'a str>,
+    interrupted: bool,
+    restart_of: Option<&'a str>,
 }
 
 impl<'a> HistoryRow<'a> {
     pub(crate) fn new(entry: &'a Entry, details: &'a Details) -> Self {
+        let context = details.contexts.get(&entry.grant);
+        let was_stopped = context.is_some_and(|context| context.details.stopped_by.is_some());
         Self {
             key: &entry.grant.key,
             slot: entry.grant.slot,
@@ -142,10 +146,9 @@ impl<'a> HistoryRow<'a> {
             held_ms: to_millis(entry.held),
             renewals: entry.renewals,
             output: details.outputs.get(&entry.grant).map(String::as_str),
-            due: details
-                .contexts
-                .get(&entry.grant)
-                .and_then(|context| context.due.as_deref()),
+            due: context.and_then(|context| context.due.as_deref()),
+            interrupted: was_stopped || entry.ending.is_interruption(),
+            restart_of: context.and_then(|context| context.details.restart_of.as_deref()),
         }
     }
 }
@@ -208,6 +211,8 @@ pub(crate) struct RunReport<'a> {
     pub holder: Option<StatusRow<'a>>,
     #[serde(flatten)]
     pub due: DueTimes,
+    /// Whether the run was stopped from outside, whatever its status.
+    pub interrupted: bool,
 }
 
 /// The due time of a scheduled run, and that of the last success before it: RFC 3339 with the

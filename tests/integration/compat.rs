@@ -142,6 +142,9 @@ macro_rules! beside_with_every_feature {
                 state::a_declared_job_is_known_to_be_gone,
                 state::an_alert_is_told_once,
                 state::a_retired_job_stays_recovered,
+                state::a_resolved_job_stays_recovered,
+                state::an_older_host_takes_over_after_a_shutdown,
+                state::cancelled_runs_cause_no_contradictions,
                 state::a_flapping_job_causes_no_contradictions,
                 stored::schedules_stay
             ]

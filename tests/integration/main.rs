@@ -112,8 +112,10 @@ mod commands {
     mod force_release;
     mod history;
     mod hooks;
+    mod interruptions;
     mod lease;
     mod mismatches;
+    mod resolve;
     mod retention;
     mod retire;
     mod run;

@@ -390,3 +390,43 @@ fn a_job_on_another_host() {
     let calls = host.calls();
     assert!(calls.ends_with("\nreport.sh \n"), "{calls}");
 }
+
+#[test]
+fn a_service_on_one_host_at_a_time() {
+    let [unit, crontab] = recipe("A service on one host")[..] else {
+        panic!("a unit and a crontab are expected");
+    };
+    let setting = |name: &str| {
+        let value = unit.lines().find_map(|line| line.strip_prefix(name));
+        value
+            .expect(name)
+            .replace("/usr/bin/", "")
+            .replace("/opt/", "")
+    };
+    let host = Host::new(&[]);
+    let script =
+        "trap 'echo reloaded' HUP; trap 'exit 0' TERM; echo $$; while :; do sleep 600 & wait; done";
+    host.program("worker", script);
+    let in_this_test = |command: &str| {
+        let pid_file = host.store.file("worker.pid").display().to_string();
+        // `$$` is a dollar sign to systemd.
+        command
+            .replace("/run/worker/pid", &pid_file)
+            .replace("$$", "$")
+    };
+    let mut service = host
+        .call(&format!("exec {}", in_this_test(&setting("ExecStart="))))
+        .start();
+    service.job();
+    host.call(&cron_command(crontab).replace("/opt/", ""))
+        .run()
+        .code(0)
+        .quiet();
+    host.call(&in_this_test(&setting("ExecReload=")))
+        .run()
+        .code(0);
+    assert_eq!(service.lines(2)[1], "reloaded");
+    service.signal(nix::sys::signal::Signal::SIGTERM);
+    service.wait().code(0).quiet();
+    assert_eq!(host.calls(), "worker \n");
+}

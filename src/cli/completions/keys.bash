@@ -21,11 +21,11 @@ _dblock_or_key() {
     fi
     case $command:$previous in
         *:-k | *:--key) ;;
-        status:-* | history:-* | metrics:-* | force-release:-* | block:-* | unblock:-* | retire:-* | check:-* | renew:-* | release:-*)
+        status:-* | history:-* | metrics:-* | force-release:-* | block:-* | unblock:-* | resolve:-* | retire:-* | check:-* | renew:-* | release:-*)
             _dblock "$@"
             return
             ;;
-        status:* | history:* | metrics:* | force-release:* | block:* | unblock:* | retire:* | check:* | renew:* | release:*)
+        status:* | history:* | metrics:* | force-release:* | block:* | unblock:* | resolve:* | retire:* | check:* | renew:* | release:*)
             if [[ $word == -* ]]; then
                 _dblock "$@"
                 return

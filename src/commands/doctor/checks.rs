@@ -183,8 +183,10 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     for (key, diagnosis) in troubles.iter().take(JOBS_LISTED) {
         let mut steps = vec![diagnosis.step.to_string()];
         steps.extend(diagnosis.effect.clone());
-        let commands = diagnosis.further_commands();
-        steps.extend(commands.map(|(label, command)| format!("{label}: {command}")));
+        for next in &diagnosis.follow_ups {
+            steps.push(format!("{}: {}", next.label, next.step));
+            steps.extend(next.effect.clone());
+        }
         let observed = format!("{key}: {diagnosis}");
         findings.push(Finding::warning(JOBS, observed, why, steps.join("\n")));
     }

@@ -9,7 +9,9 @@ use super::filter::RowFilter;
 use super::former_keys;
 use crate::commands::session::{Session, last_grant, reach_of_skips};
 use crate::health::{Overview, Past, RUNS};
-use crate::lock::{self, Cause, Key, Skips};
+use crate::lock::{self, Cause, Ends, Grant, Key, Query, Skips};
+use crate::schedule::LONG_RUN_REMEMBERED;
+use crate::store::{Recent, RunContext, Span};
 
 /// Number of keys whose history is in memory at a time.
 const KEYS: u32 = 500;
@@ -63,12 +65,12 @@ pub(in crate::commands) fn read_runs(
 ) -> Result<(), Error> {
     for keys in keys.chunks(KEYS as usize) {
         let recent = session.optional(|store| store.recent(keys, RUNS))?;
-        let mut pasts = Vec::new();
+        let contexts = contexts(session, &recent, overview)?;
         for (key, runs) in &recent {
-            pasts.push((key.clone(), Past::of(&runs.entries, &runs.successes)));
+            let past = Past::with_contexts(&runs.entries, &runs.successes, &contexts);
+            overview.pasts.insert(key.clone(), past);
+            look_for_longer_success(session, key, overview)?;
         }
-        add_directories(session, &mut pasts)?;
-        overview.pasts.extend(pasts);
 
         let ended = |key: &Key| recent.get(key).map_or(&[][..], |runs| &runs.entries);
         let mut by_reach: HashMap<Option<Duration>, Vec<Key>> = HashMap::new();
@@ -92,17 +94,50 @@ pub(in crate::commands) fn read_runs(
     Ok(())
 }
 
-/// Adds the working directory of each key's last run.
-fn add_directories(session: &mut Session, pasts: &mut [(Key, Past)]) -> Result<(), Error> {
-    let last_runs = pasts.iter().filter_map(|(_, past)| past.last.as_ref());
-    let grants = Vec::from_iter(last_runs.map(|run| run.grant.clone()));
-    let mut contexts = session.optional(|store| store.contexts(&grants))?;
-    for (_, past) in pasts {
-        if let Some(run) = &past.last
-            && let Some(context) = contexts.remove(&run.grant)
-        {
-            past.directory = context.directory;
-        }
+/// Returns the contexts of the runs that matter to a diagnosis.
+fn contexts(
+    session: &mut Session,
+    recent: &HashMap<Key, Recent>,
+    overview: &Overview,
+) -> Result<HashMap<Grant, RunContext>, Error> {
+    let mut grants = Vec::new();
+    for (key, runs) in recent {
+        // Only without a schedule can a run that was stopped be a success.
+        let facts = overview.facts(key);
+        let may_be_service = facts.is_held() && facts.schedule.is_none();
+        let successes = runs.successes.iter().filter(|_| may_be_service);
+        let runs = Past::runs_that_matter(&runs.entries, &runs.successes).chain(successes);
+        grants.extend(runs.map(|run| run.grant.clone()));
+    }
+    session.optional(|store| store.contexts(&grants))
+}
+
+/// Reads further back before a run is called stuck. If a frequent job shares the lock, the last runs
+/// do not reach back to that of a long one.
+fn look_for_longer_success(
+    session: &mut Session,
+    key: &Key,
+    overview: &mut Overview,
+) -> Result<(), Error> {
+    let query = Query {
+        since: Some(LONG_RUN_REMEMBERED),
+        limit: u32::MAX,
+        ..Query::last(key, Ends::Succeeded)
+    };
+    let has_history = overview.facts(key).past.longest.is_some();
+    let mut rest = has_history.then_some(Span::ALL);
+    while let Some(span) = rest
+        && overview.facts(key).stuck_run().is_some()
+    {
+        let page = session.ask(|store| store.history_page(&query, span))?;
+        let past = overview.pasts.entry(key.clone()).or_default();
+        past.longest = page
+            .entries
+            .iter()
+            .map(|run| run.held)
+            .chain(past.longest)
+            .max();
+        rest = page.rest;
     }
     Ok(())
 }

@@ -73,6 +73,7 @@ impl Epilogue {
             held_ms: None,
             renewals: 0,
             reason: refused.reason,
+            interrupted: matches!(refused.kind, RefusalKind::Interrupted),
             due: DueTimes::of(due),
             holder: holder.map(|row| StatusRow::new(row, &[])),
         };

@@ -38,6 +38,9 @@ const POLL: Duration = Duration::from_millis(20);
 /// A grant that takes no longer than this counts as immediate.
 const NO_WAIT: Duration = Duration::from_millis(20);
 
+/// How long a service manager may take to signal all processes of a unit.
+const SHUTDOWN_SPREAD: Duration = Duration::from_millis(100);
+
 pub(super) struct Runner<'a> {
     spec: &'a RunSpec,
     setup: Setup,
@@ -53,7 +56,7 @@ pub(super) struct Runner<'a> {
     /// Why the guard was asked to name the survivors.
     naming: Option<Naming>,
     delivery: Delivery,
-    /// What the history gets for a scheduled or a failed run.
+    /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
 }
 
@@ -76,6 +79,7 @@ impl<'a> Runner<'a> {
                 // Without a directory, no version suggests a command that repeats the run. This is
                 // decided before the job reads its input.
                 directory: spec.is_repeatable().then(config::directory).flatten(),
+                details: spec.details(setup.due.as_ref()),
             },
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
@@ -111,7 +115,7 @@ impl<'a> Runner<'a> {
         let mut delivery = self.delivery;
         delivery.begin(ended.succeeded, events);
         let verdict = ended.with_loss(delivery.loss());
-        if self.setup.due.is_some() || !verdict.succeeded {
+        if self.setup.due.is_some() || !verdict.succeeded || verdict.was_interrupted() {
             events.ask(Call::KeepContext(grant.clone(), self.context));
         }
         if self.spec.keep_output && !verdict.succeeded {
@@ -139,6 +143,7 @@ impl<'a> Runner<'a> {
             held_ms: Some(held_ms),
             renewals: self.renewals,
             reason: verdict.reason.clone(),
+            interrupted: verdict.was_interrupted(),
             holder: None,
             due: due.clone(),
         };
@@ -188,7 +193,7 @@ impl<'a> Runner<'a> {
                 && let Some(action) = actions.pop_front()
             {
                 if let Action::Finish(outcome) = action {
-                    let verdict = Verdict::of(self.spec, &outcome, machine.was_cut_short());
+                    let verdict = Verdict::of(self.spec, &outcome, &machine);
                     return Ok((outcome, verdict));
                 }
                 events.extend(self.execute(action, &machine));
@@ -206,16 +211,30 @@ impl<'a> Runner<'a> {
             for report in self.setup.guard.reports() {
                 events.extend(self.on_report(report));
             }
-            if events
-                .iter()
-                .any(|event| matches!(event, Event::JobEnded(_)))
-            {
+            let job_end = events.iter().find_map(|event| match event {
+                Event::JobEnded(ended) => Some(*ended),
+                _ => None,
+            });
+            if let Some(ended) = job_end {
                 // A signal may have come since the wait, and still before the job's end.
                 incoming.extend(self.setup.events.pending_signals());
+                if machine.is_undisturbed() && may_be_shutdown(ended) {
+                    self.await_stop_signal(&mut incoming)?;
+                }
             }
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
             actions.extend(machine.handle_all(events, now));
         }
+    }
+
+    /// Waits a moment for the signal of a shutdown, which may reach the job before dblock.
+    fn await_stop_signal(&mut self, incoming: &mut Vec<Incoming>) -> io::Result<()> {
+        let until = clock::now() + SHUTDOWN_SPREAD;
+        let asks_to_stop = |one: &Incoming| one.signal().is_some_and(Sig::asks_to_stop);
+        while !incoming.iter().any(asks_to_stop) && clock::now() < until {
+            incoming.extend(self.setup.events.wait(Some(until), None)?);
+        }
+        Ok(())
     }
 
     fn on_incoming(&self, incoming: Incoming) -> Option<Event> {
@@ -389,15 +408,19 @@ impl<'a> Runner<'a> {
         Some(Event::Signal(Sig::Cont))
     }
 
-    /// Returns the run's entry for the history.
+    /// Returns the run's entry for the history, and completes the records that go with it.
     fn entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
-        let verdict = Verdict::of(self.spec, outcome, machine.was_cut_short());
+        let verdict = Verdict::of(self.spec, outcome, machine);
         if verdict.succeeded {
             // The release has to arrive within the lease, too.
             let limit = self.spec.plan.lease.line.call_limit() / 4;
             self.delivery.confirm(limit);
         }
         let verdict = verdict.with_loss(self.delivery.loss());
+        self.context.details.stopped_by = verdict.stop_signal.map(signals::name);
+        if let Some(due) = &mut self.setup.due {
+            due.course = verdict.course;
+        }
         let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
         Box::new(Entry {
             status: verdict.exit.status(),
@@ -417,6 +440,15 @@ impl<'a> Runner<'a> {
     /// Returns the time from the grant to the end of the job, or until now.
     fn held(&self) -> Duration {
         self.gone_at.unwrap_or_else(clock::now) - self.granted_at
+    }
+}
+
+/// Returns whether a job has died of SIGTERM, or says so in the way of a shell.
+fn may_be_shutdown(ended: Ended) -> bool {
+    let number = Sig::Term.number();
+    match ended {
+        Ended::Signaled(signal) => signal == number,
+        Ended::Exited(status) => i32::from(status) == 128 + number,
     }
 }
 

@@ -14,9 +14,9 @@ use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Kind};
+use crate::lock::{Claimant, Kind, TimeLimit, Ttl};
 use crate::output;
-use crate::records::{Condition, JobIdentity, Origin};
+use crate::records::{Condition, JobIdentity, Origin, RunDetails};
 use crate::schedule::{Due, Every};
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
@@ -36,6 +36,10 @@ pub(super) struct RunSpec {
     tries: Option<u16>,
     grace: Option<Duration>,
     trigger: Option<Trigger>,
+    at_most_once: bool,
+    latest_start: Option<Duration>,
+    /// The options that a command needs to run the job in the same way, apart from its schedule.
+    rerun_options: Vec<String>,
 }
 
 impl RunSpec {
@@ -49,10 +53,15 @@ impl RunSpec {
         ];
         let once = args.once.then_some(Condition::Once);
         let order = args.order.map(Condition::Order);
-        let claim = Claim::new(&args.lock, Kind::Run)
+        let mut claim = Claim::new(&args.lock, Kind::Run)
             .with_condition(once.or(order))
             .shared_if(args.shared);
         let line = Timeline::fitting(args.lock.ttl, args.kill_after);
+        let kill_after = args.kill_after.unwrap_or(line.grace());
+        claim.time_limit = args.timeout.map(|timeout| TimeLimit {
+            length: timeout.saturating_add(kill_after),
+            is_own: !args.has_default_timeout,
+        });
         Self {
             claim,
             plan: RunPlan {
@@ -61,7 +70,7 @@ impl RunSpec {
                     delays_after_loss: !args.lock.lock_delay.is_zero(),
                 },
                 timeout: args.timeout,
-                kill_after: args.kill_after.unwrap_or(line.grace()),
+                kill_after,
                 runs_once: args.once || args.every.is_some() || args.lock.once_per.is_some(),
                 accepted: Accepted::new(&args.success_exit),
                 leftovers: match args.leftovers {
@@ -92,17 +101,32 @@ impl RunSpec {
             tries: args.tries,
             grace: args.grace,
             trigger: args.trigger,
+            at_most_once: args.at_most_once,
+            latest_start: args.lock.wait.flatten(),
+            rerun_options: rerun_options(args),
         }
     }
 
-    /// Returns whether `dblock run --key KEY -- COMMAND`, from what the history has, would do the
-    /// same as this run. The history has neither the options nor the job's input.
+    /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run. That is
+    /// all that earlier versions suggest, and the history does not have the job's input.
     pub(super) fn is_repeatable(&self) -> bool {
         let has_plain_lock = self.claim.condition.is_none() && !self.claim.terms.is_shared();
         has_plain_lock
             && !self.accepts_other_statuses
             && config::is_recorded_exactly(&self.command)
             && !terminal::has_input()
+    }
+
+    /// Returns what is known of a run before its job begins.
+    pub(super) fn details(&self, due: Option<&Due>) -> RunDetails {
+        let calendar = due.and_then(Due::calendar);
+        let has_nameless_zone = calendar.is_some_and(|calendar| !calendar.has_named_zone());
+        RunDetails {
+            stopped_by: None,
+            restart_of: due.and_then(|due| due.restart_of.clone()),
+            options: self.rerun_options.clone(),
+            zone: config::tz().filter(|_| has_nameless_zone),
+        }
     }
 
     pub(super) fn is_scheduled(&self) -> bool {
@@ -125,6 +149,9 @@ impl RunSpec {
         due.names_zone = names_zone;
         due.tries = self.tries;
         due.grace = self.grace;
+        due.at_most_once = self.at_most_once;
+        due.latest_start = self.latest_start;
+        due.is_forced = self.trigger == Some(Trigger::Manual);
         due.attended = match self.trigger {
             Some(trigger) => trigger == Trigger::Manual,
             None => output::is_attended(),
@@ -148,4 +175,32 @@ impl RunSpec {
             heir_of: (!terminal::in_pipeline()).then(getpgrp),
         }
     }
+}
+
+/// Hooks and `--report` are left out, because the person who repeats a run sees how it ends.
+fn rerun_options(args: &RunOptions) -> Vec<String> {
+    let lengths = [
+        (
+            "--ttl",
+            Some(args.lock.ttl.get()).filter(|ttl| *ttl != Ttl::DEFAULT),
+        ),
+        ("--timeout", args.timeout),
+        ("--kill-after", args.kill_after),
+    ];
+    let flags = [
+        ("--at-most-once", args.at_most_once),
+        ("--keep-output", args.keep_output),
+        ("--pass-credentials", args.pass_credentials),
+        ("--leftovers=kill", args.leftovers == LeftoversArg::Kill),
+        ("--leftovers=leave", args.leftovers == LeftoversArg::Leave),
+    ];
+    let mut words = Vec::new();
+    for (option, length) in lengths {
+        if let Some(length) = length {
+            words.extend([option.to_owned(), output::duration_word(length)]);
+        }
+    }
+    let given = flags.into_iter().filter(|(_, is_given)| *is_given);
+    words.extend(given.map(|(flag, _)| flag.to_owned()));
+    words
 }

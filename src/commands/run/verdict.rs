@@ -1,11 +1,15 @@
 //! What a run counts as. The history, the report, the hook and the exit status all follow it.
 
+use nix::libc;
+
 use super::spec::RunSpec;
 use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
+use crate::job::supervisor::Supervisor;
 use crate::lock::Ending;
 use crate::output;
 use crate::records::Condition;
+use crate::schedule::Course;
 
 #[derive(Clone)]
 pub(super) struct Verdict {
@@ -14,11 +18,14 @@ pub(super) struct Verdict {
     pub(super) succeeded: bool,
     /// What the exit status alone does not explain.
     pub(super) reason: Option<String>,
+    /// The number of the signal with which somebody has stopped the job.
+    pub(super) stop_signal: Option<i32>,
+    pub(super) course: Course,
 }
 
 impl Verdict {
-    pub(super) fn of(spec: &RunSpec, outcome: &Outcome, was_cut_short: bool) -> Self {
-        let mut verdict = Self::of_job(spec, outcome, was_cut_short);
+    pub(super) fn of(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
+        let mut verdict = Self::of_job(spec, outcome, machine);
         // Every caller of `--once` must get the same answer to whether the job is done.
         if spec.claim.condition == Some(Condition::Once) {
             if verdict.succeeded {
@@ -30,20 +37,27 @@ impl Verdict {
         verdict
     }
 
-    fn of_job(spec: &RunSpec, outcome: &Outcome, was_cut_short: bool) -> Self {
+    fn of_job(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
+        // Any other outcome has a cause of its own, such as `--timeout`.
+        let stop_signal = machine
+            .stop_signal()
+            .filter(|_| matches!(outcome, Outcome::Ended(_)));
         let (key, timeout) = (&spec.claim.key, spec.plan.timeout.unwrap_or_default());
         let plain = Self {
             ending: outcome.ending(),
             exit: Exit::after(outcome),
             succeeded: spec.plan.accepted.is_success(outcome),
             reason: output::why_ended(key, timeout, outcome),
+            stop_signal,
+            course: course(outcome, stop_signal),
         };
-        if !(plain.succeeded && was_cut_short) {
+        if !(plain.succeeded && machine.was_cut_short()) {
             return plain;
         }
         Self {
             ending: Ending::Interrupted,
             succeeded: false,
+            course: Course::Interrupted,
             reason: Some(format!(
                 "the job under \"{key}\" was told to stop, so it does not count as done"
             )),
@@ -59,7 +73,6 @@ impl Verdict {
             return self.clone();
         }
         Self {
-            ending: self.ending,
             exit: if is_zero {
                 Status::Internal.into()
             } else {
@@ -67,6 +80,25 @@ impl Verdict {
             },
             succeeded: false,
             reason: loss,
+            ..self.clone()
         }
+    }
+
+    pub(super) fn was_interrupted(&self) -> bool {
+        self.stop_signal.is_some() || self.ending.is_interruption()
+    }
+}
+
+fn course(outcome: &Outcome, stop_signal: Option<i32>) -> Course {
+    match outcome {
+        Outcome::NotStarted(_) | Outcome::Interrupted(_) | Outcome::Unproven(_) => {
+            Course::NeverBegan
+        }
+        Outcome::Lost(..) => Course::Interrupted,
+        // A person has meant Ctrl-C and SIGQUIT, so they use up a try.
+        Outcome::Ended(_) if matches!(stop_signal, Some(libc::SIGTERM | libc::SIGHUP)) => {
+            Course::Interrupted
+        }
+        Outcome::Ended(_) | Outcome::Timeout(_) | Outcome::Unseen => Course::Finished,
     }
 }

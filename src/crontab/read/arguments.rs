@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
@@ -88,10 +89,14 @@ fn look_up_option(word: &str) -> Option<(&'static Arg, Option<&str>)> {
 pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
     let words = arguments.iter().map(|word| &*word.text);
     let command = cli::command_for(words.clone().next().unwrap_or_default());
-    let error = command
-        .try_get_matches_from(["dblock"].into_iter().chain(words))
-        .err()
-        .filter(clap::Error::use_stderr)?;
+    let error = match command.try_get_matches_from(["dblock"].into_iter().chain(words)) {
+        Ok(matches) => {
+            let run = cli::RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
+            clap::Error::raw(ErrorKind::ArgumentConflict, run.mistake()?)
+        }
+        Err(error) if error.use_stderr() => error,
+        Err(_) => return None,
+    };
     // A substitution may stand for any number of words. So where there is one, only a mistake
     // in a word that is written out is certain.
     let mut before_job = arguments.iter().take_while(|word| word.text != "--");

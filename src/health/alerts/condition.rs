@@ -34,7 +34,11 @@ impl KeyCondition {
         let may_recover = facts
             .schedule
             .is_some_and(|state| state.job.may_recover_within_grace());
-        if diagnosis.kind == Trouble::Failing && may_recover {
+        let may_run_again = facts.host_of_only_run().is_none();
+        if diagnosis.kind == Trouble::Failing
+            && may_run_again
+            && (may_recover || is_being_handed_over(facts))
+        {
             return Self::Undecided;
         }
         match describe_maintenance(diagnosis.kind, facts) {
@@ -63,6 +67,17 @@ impl KeyCondition {
             Self::Well
         }
     }
+}
+
+/// Returns whether a scheduled run was interrupted, and the next host is about to take over.
+fn is_being_handed_over(facts: Facts<'_>) -> bool {
+    let was_interrupted = facts
+        .schedule
+        .is_some_and(|state| state.job.was_interrupted());
+    was_interrupted
+        && !facts.waiters.is_empty()
+        && facts.obstacle().is_none()
+        && !facts.is_overdue()
 }
 
 /// A job without a schedule may never end. Once it has run for hours, and for much longer than the

@@ -5,7 +5,8 @@ use crate::health::past::Success;
 use crate::health::trouble::AlertSeverity;
 use crate::lock::Key;
 use crate::records::LedgerEntry;
-use crate::system::moment::StoreTime;
+use crate::schedule::ScheduleState;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// Something about one key that the receiver does not know yet.
 #[derive(Debug)]
@@ -19,9 +20,14 @@ pub(crate) enum Notice {
         from: String,
         /// The last success, if it came after that report.
         success: Option<Success>,
+        /// Who has resolved the trouble and why, if that has ended it.
+        resolution: Option<String>,
     },
     /// The job has had new gaps of due times without a success.
     Missed(Problem),
+    /// A job with limited tries was started again after an interruption. The key's state has no part
+    /// in this, so the ledger does not have it.
+    Restarted { problem: String },
     /// The key may have two jobs. This is said once, and has no end.
     Suspected { problem: String, step: String },
 }
@@ -38,7 +44,11 @@ pub(crate) struct Problem {
 impl Problem {
     pub(super) fn new(diagnosis: Diagnosis) -> Self {
         Self {
-            severity: diagnosis.kind.policy().severity,
+            severity: if diagnosis.is_mild {
+                AlertSeverity::Warning
+            } else {
+                diagnosis.kind.policy().severity
+            },
             diagnosis,
             output: None,
         }
@@ -53,6 +63,9 @@ impl Problem {
 }
 
 impl Notice {
+    /// What stands in place of a diagnosis for [`Self::Restarted`]. Scripts match it.
+    pub(crate) const RESTARTED: &str = "RESTARTED";
+
     /// Returns the diagnosis that this begins or ends, unless it is maintenance.
     pub(super) fn turning_point(&self) -> Option<String> {
         match self {
@@ -60,7 +73,11 @@ impl Notice {
                 Some(problem.diagnosis.kind.to_string())
             }
             Self::Recovered { from, .. } => Some(from.clone()),
-            Self::Trouble(_) | Self::Reminder(_) | Self::Missed(_) | Self::Suspected { .. } => None,
+            Self::Trouble(_)
+            | Self::Reminder(_)
+            | Self::Missed(_)
+            | Self::Restarted { .. }
+            | Self::Suspected { .. } => None,
         }
     }
 
@@ -69,6 +86,7 @@ impl Notice {
             Self::Trouble(problem) | Self::Reminder(problem) | Self::Missed(problem) => {
                 problem.severity
             }
+            Self::Restarted { .. } => AlertSeverity::Warning,
             Self::Recovered { .. } | Self::Suspected { .. } => AlertSeverity::Info,
         }
     }
@@ -87,12 +105,26 @@ pub(crate) struct KeyUpdate {
     pub entry_meanwhile: Option<LedgerEntry>,
     /// The last missed due time, if this update deals with it.
     pub last_miss: Option<StoreTime>,
+    /// The due time of the last restart that this update tells of.
+    pub last_restart: Option<HostTime>,
     /// Whether the job's records lack the state of its block, as after `block` or `unblock` by an
     /// earlier version.
     pub has_unnoted_block: bool,
 }
 
 impl KeyUpdate {
+    /// Returns whether the job's records show that no other host has told the receiver of the
+    /// suspicion or the restart in this update.
+    pub(crate) fn is_still_news(&self, state: &ScheduleState, receiver: &Key) -> bool {
+        let suspicion = state.advice().suspicion();
+        let is_untold_restart = |due| {
+            let mut restarts = state.job.restarts().into_iter();
+            restarts.any(|restart| restart.due == due && restart.is_news_to(receiver))
+        };
+        (!self.tells_of_suspicion() || suspicion.is_some_and(|it| it.is_news_to(receiver)))
+            && self.last_restart.is_none_or(is_untold_restart)
+    }
+
     pub(crate) fn tells_of_suspicion(&self) -> bool {
         let mut notices = self.notices.iter();
         notices.any(|notice| matches!(notice, Notice::Suspected { .. }))

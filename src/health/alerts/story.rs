@@ -54,6 +54,7 @@ pub(super) fn continue_story(
         KeyCondition::InTrouble(problem) => teller.follow_trouble(problem),
         KeyCondition::InMaintenance(problem) => teller.follow_maintenance(problem),
         KeyCondition::Undecided => {}
+        KeyCondition::Running | KeyCondition::Well if teller.would_be_contradicted() => {}
         KeyCondition::Running => teller.follow_run(gap.is_some()),
         KeyCondition::Well => teller.follow_calm(Duration::ZERO),
     }
@@ -71,6 +72,7 @@ pub(super) fn continue_story(
         notices: teller.notices,
         entry: teller.entry.tidied(),
         last_miss,
+        last_restart: None,
         has_unnoted_block: facts
             .schedule
             .is_some_and(|it| it.has_unnoted_block(facts.rows)),
@@ -96,6 +98,11 @@ struct UntoldGap {
 impl Teller<'_> {
     fn follow_trouble(&mut self, mut problem: Problem) {
         self.end_calm(self.now);
+        // An incident that is critical stays so. Version 0.2.2 would raise it again after each warning.
+        if problem.diagnosis.is_mild && self.heard_severity() == Some(AlertSeverity::Critical) {
+            problem.diagnosis.is_mild = false;
+            problem.severity = AlertSeverity::Critical;
+        }
         if self.is_unsteady() {
             problem.diagnosis.headline += &format!("; {}", self.on_and_off());
         }
@@ -125,9 +132,7 @@ impl Teller<'_> {
             Some(_) if self.facts.has_failed() => false,
             // The time after a block belongs to its story.
             Some(heard) => {
-                kind == Trouble::Blocked
-                    && !self.entry.story.is_planned
-                    && self.differs_from(heard, kind)
+                kind == Trouble::Blocked && !self.is_planned() && self.differs_from(heard, kind)
             }
         };
         if is_news {
@@ -142,7 +147,8 @@ impl Teller<'_> {
         let Some(heard) = self.heard() else {
             return true;
         };
-        if story.is_planned || story.unconfirmed.is_some() {
+        let has_become_critical = self.is_mild() && problem.severity == AlertSeverity::Critical;
+        if self.is_planned() || has_become_critical || story.unconfirmed.is_some() {
             return true;
         }
         if !self.differs_from(heard, kind) {
@@ -181,8 +187,9 @@ impl Teller<'_> {
         self.entry.story.unconfirmed = None;
         self.entry.story.heard = (shared_name != kind).then(|| kind.to_string());
         self.entry.story.is_scheduled = self.facts.schedule.is_some();
-        self.entry.story.is_planned = problem.severity == AlertSeverity::Info;
-        if !self.entry.story.is_planned {
+        self.entry.story.is_downgraded =
+            problem.severity == AlertSeverity::Info || problem.diagnosis.is_mild;
+        if !self.is_planned() {
             self.entry.story.add(&kind.to_string());
         }
     }
@@ -195,11 +202,30 @@ impl Teller<'_> {
 
     fn heard_severity(&self) -> Option<AlertSeverity> {
         let kind = Trouble::named(self.heard()?)?;
-        if self.entry.story.is_planned {
+        if self.is_planned() {
             Some(AlertSeverity::Info)
+        } else if self.is_mild() {
+            Some(AlertSeverity::Warning)
         } else {
             Some(kind.policy().severity)
         }
+    }
+
+    /// Returns whether the receiver has heard of its trouble only as a warning.
+    fn is_mild(&self) -> bool {
+        let kind = self.heard().and_then(Trouble::named);
+        self.entry.story.is_downgraded && kind.is_some_and(Trouble::can_be_mild)
+    }
+
+    /// Returns whether the receiver has heard of maintenance.
+    fn is_planned(&self) -> bool {
+        self.entry.story.is_downgraded && !self.is_mild()
+    }
+
+    /// Returns whether an earlier version would answer a recovery with the same trouble again.
+    fn would_be_contradicted(&self) -> bool {
+        let heard = self.heard().and_then(Trouble::named);
+        heard == Some(Trouble::Failing) && self.facts.past.earlier_view.has_failed
     }
 
     fn has_told_of(&self, kind: Trouble) -> bool {
@@ -228,8 +254,8 @@ impl Teller<'_> {
             return self.make_up_for_unconfirmed_trouble();
         };
         let calm_since = *self.entry.story.calm_since.get_or_insert(self.now);
-        let is_planned = self.entry.story.is_planned;
-        let is_over = is_planned || self.has_calmed_down() || self.is_retired();
+        let is_planned = self.is_planned();
+        let is_over = is_planned || self.has_calmed_down() || self.is_closed();
         if is_over && self.now.since(calm_since) >= at_least {
             self.recover(heard);
         } else if self.is_unsteady()
@@ -240,7 +266,7 @@ impl Teller<'_> {
             let headline = format!("it has been well since {since}, but {}", self.on_and_off());
             let command = self.facts.suggester.on_key("status", self.facts.key);
             let diagnosis = Diagnosis::of_command(kind, &headline, &command);
-            self.remind_if_due(Problem::new(diagnosis));
+            self.remind_if_due(Problem::new(diagnosis.mild_if(self.is_mild())));
         }
     }
 
@@ -261,8 +287,9 @@ impl Teller<'_> {
     }
 
     fn recover(&mut self, from: String) {
+        let was_planned = self.is_planned();
         let story = &mut self.entry.story;
-        let was_planned = std::mem::take(&mut story.is_planned);
+        story.is_downgraded = false;
         if !was_planned {
             // An earlier version may have told the beginning.
             story.add(&from);
@@ -271,7 +298,16 @@ impl Teller<'_> {
         story.unconfirmed = None;
         self.entry.trouble = None;
         let success = self.facts.success().filter(|run| run.at >= self.entry.at);
-        self.notices.push(Notice::Recovered { from, success });
+        let resolution = self
+            .facts
+            .resolution()
+            .filter(|(at, _)| *at >= self.entry.at);
+        let resolution = resolution.map(|(_, by_whom)| by_whom);
+        self.notices.push(Notice::Recovered {
+            from,
+            success,
+            resolution,
+        });
     }
 
     /// Notes trouble at a moment. If it ends a calm, the job is unsteady.
@@ -303,7 +339,8 @@ impl Teller<'_> {
         format!("the trouble comes and goes, so it counts as over after {needed} without any")
     }
 
-    fn is_retired(&self) -> bool {
+    /// Returns whether a person has ended the trouble, with `dblock retire` or `dblock resolve`.
+    fn is_closed(&self) -> bool {
         let Facts {
             schedule,
             past,
@@ -312,14 +349,14 @@ impl Teller<'_> {
         } = self.facts;
         let is_unknown = rows.is_empty() && past.last.is_none() && past.success.is_none();
         let has_lost_schedule = schedule.is_none() && (self.entry.story.is_scheduled || is_unknown);
-        has_lost_schedule || past.is_retired()
+        has_lost_schedule || past.is_retired() || self.facts.resolution().is_some()
     }
 
     fn forget_finished_story(&mut self) {
         let story = &self.entry.story;
         let is_long_ago = |calm_since| self.now.since(calm_since) >= MEMORY;
         let is_finished =
-            story.told.is_empty() || story.calm_since.is_none_or(is_long_ago) || self.is_retired();
+            story.told.is_empty() || story.calm_since.is_none_or(is_long_ago) || self.is_closed();
         if is_finished && self.entry.trouble.is_none() && story.unconfirmed.is_none() {
             self.entry.story = Story::default();
         }
@@ -335,10 +372,16 @@ impl Teller<'_> {
             return None;
         };
         let (told_last, _) = self.entry.missed.unwrap_or_default();
+        let ended = schedule.job.next_due(missed.last).min(schedule.job.since());
+        let is_resolved = self.facts.resolution().is_some_and(|(at, _)| at >= ended);
         (missed.last != told_last).then(|| UntoldGap {
             missed,
-            kind: schedule.kind_of_gaps_after(told_last),
-            ended: schedule.job.next_due(missed.last).min(schedule.job.since()),
+            kind: if is_resolved {
+                MissKind::Harmless
+            } else {
+                schedule.kind_of_gaps_after(told_last)
+            },
+            ended,
         })
     }
 
@@ -354,7 +397,7 @@ impl Teller<'_> {
     /// Tells of a gap, or leaves it for a later message. Returns its last due time if it is dealt with.
     fn follow_gap(&mut self, gap: &UntoldGap, was_unsteady: bool) -> Option<StoreTime> {
         let has_to_wait = match gap.kind {
-            MissKind::WithinGrace => false,
+            MissKind::Harmless => false,
             MissKind::Planned => self.entry.trouble.is_some(),
             MissKind::Lost => !self.is_worth_a_message(was_unsteady),
         };
@@ -364,7 +407,7 @@ impl Teller<'_> {
         }
         let mut diagnosis = self.describe_gaps(gap.missed);
         match gap.kind {
-            MissKind::WithinGrace => {}
+            MissKind::Harmless => {}
             MissKind::Planned => {
                 diagnosis.headline += ", while it was blocked";
                 self.notices
@@ -407,7 +450,7 @@ impl Teller<'_> {
         let (_, told_total) = self.entry.missed.unwrap_or_default();
         let untold = last.total.saturating_sub(told_total);
         let in_earlier_gaps = untold.saturating_sub(last.count);
-        let mut diagnosis = describe_misses(last, self.facts.now);
+        let mut diagnosis = describe_misses(last, self.facts);
         if in_earlier_gaps > 0 {
             diagnosis.headline += &format!(", and at {in_earlier_gaps} before that");
         }

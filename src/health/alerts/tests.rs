@@ -31,7 +31,9 @@ impl Listener {
             Notice::Trouble(it) => format!("{} {:?}", it.diagnosis.kind, it.severity),
             Notice::Reminder(it) => format!("still {}", it.diagnosis.kind),
             Notice::Recovered { from, .. } => format!("recovered from {from}"),
-            Notice::Missed(_) | Notice::Suspected { .. } => "other".to_owned(),
+            Notice::Missed(_) | Notice::Restarted { .. } | Notice::Suspected { .. } => {
+                "other".to_owned()
+            }
         });
         Vec::from_iter(words).join(", ")
     }
@@ -69,6 +71,64 @@ fn diagnoses_that_alternate_fall_silent_but_a_new_one_is_told() {
     let told = [STUCK, FAILING, STUCK, FAILING, STUCK, DIED].map(|story| listener.after(5, story));
     let [stuck, failing] = ["STUCK Critical", "FAILING Critical"];
     assert_eq!(told, [stuck, failing, stuck, "", "", "HOST DIED Critical"]);
+}
+
+#[test]
+fn a_warning_is_told_again_when_it_becomes_critical_but_not_the_other_way_round() {
+    let stopped = "stopped 2h, stopped 1h";
+    let failed = "failed 2h, failed 1h";
+    let mut listener = Listener::default();
+    let told = [stopped, stopped, failed, stopped, "ok 1h"].map(|story| listener.after(5, story));
+    assert_eq!(
+        told,
+        [
+            "FAILING Warning",
+            "",
+            "FAILING Critical",
+            "",
+            "recovered from FAILING"
+        ]
+    );
+}
+
+#[test]
+fn a_reminder_does_not_turn_a_critical_incident_into_a_warning() {
+    let mut listener = Listener::default();
+    assert_eq!(
+        listener.after(5, "failed 2h, failed 1h"),
+        "FAILING Critical"
+    );
+    assert_eq!(
+        listener.after(24 * 60, "stopped 2h, stopped 1h"),
+        "still FAILING"
+    );
+    assert!(!listener.entry.story.is_downgraded);
+}
+
+#[test]
+fn a_run_that_is_being_handed_over_is_no_trouble() {
+    let mut listener = Listener::default();
+    assert_eq!(listener.after(5, "daily, ok 25h, stopped 1s, waiter"), "");
+    assert_eq!(
+        listener.after(5, "daily, ok 25h, stopped 5m"),
+        "FAILING Critical"
+    );
+}
+
+#[test]
+fn no_recovery_is_told_that_an_earlier_version_would_take_back() {
+    let mut listener = Listener::default();
+    assert_eq!(
+        listener.after(5, "stopped 2h, stopped 1h"),
+        "FAILING Warning"
+    );
+    assert_eq!(listener.after(5, "stopped 2h, stopped 1h, held 1m"), "");
+
+    let late_loss = "daily, ok 2h, frozen 1h";
+    assert_eq!(listener.after(5, late_loss), "");
+    let mut listener = Listener::default();
+    assert_eq!(listener.after(5, DIED), "HOST DIED Critical");
+    assert_eq!(listener.after(5, late_loss), "recovered from HOST DIED");
 }
 
 #[test]

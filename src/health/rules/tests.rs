@@ -1,9 +1,12 @@
+use std::collections::HashMap;
+
 use super::*;
 use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
-use crate::lock::{Claimant, Grant, Key, Now, Owner, Token, Waiter};
+use crate::lock::{Claimant, Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
 use crate::output::text::moment_in_zone;
-use crate::schedule::{self, Due, Every};
+use crate::schedule::{self, CheckIn, Course, Due, Every, Stage};
+use crate::store::RunContext;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// 08:00 UTC.
@@ -60,7 +63,8 @@ fn waiter(key: &str) -> Waiter {
 }
 
 /// Returns the judged overview of keys, each with its story: events such as `ok 5h`, the oldest
-/// first. Runs take 50 minutes, and a `long` one five times that.
+/// first. Runs take 50 minutes, and a `long` one five times that. A signal ends one that is `stopped`
+/// with a failure, and one that is `restarted` with 0. A `frozen` one began before all others.
 /// `daily` and `cron` give the later ones a schedule, `unnoted`
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
 pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
@@ -82,6 +86,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
     let mut every = None;
     let mut noted = Rows::new();
     let mut entries = Vec::new();
+    let mut contexts = HashMap::<_, RunContext>::new();
     let mut refused_at = None;
     let now = |day| Now { clock: day, day };
     for (token, event) in (1..).zip(story.split(", ")) {
@@ -96,6 +101,13 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
             "refused" => refused_at = Some(StoreTime::from_unix_millis(ago(age))),
             "waiter" => overview.waiters.extend([(key.clone(), vec![waiter(name)])]),
             "held" => overview.rows.push(new(State::Held, 24)),
+            "own-timeout" | "default-timeout" => {
+                let run = overview.rows.last_mut().expect("a run");
+                run.grant.owner = Owner::generate().with_time_limit(TimeLimit {
+                    length: age,
+                    is_own: event == "own-timeout",
+                });
+            }
             "slot" => overview.rows.push(Holder {
                 slots: 3,
                 ..new(State::Held, 24)
@@ -113,8 +125,9 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
             "paused" => overview.rows.push(new(State::Blocked, 3600)),
             run => {
                 let (ending, status) = match run {
-                    "ok" | "long" => (Ending::Exited, Some(0)),
-                    "failed" => (Ending::Exited, Some(3)),
+                    "ok" | "long" | "restarted" => (Ending::Exited, Some(0)),
+                    "failed" | "stopped" => (Ending::Exited, Some(3)),
+                    "frozen" => (Ending::Lost, Some(76)),
                     "died" => (Ending::Expired, None),
                     "released" => (Ending::Released, None),
                     _ => panic!("unknown event {run}"),
@@ -122,15 +135,25 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
                 let mut entry = Entry::reported_by_others(&new(State::Held, 0), ending, None);
                 entry.status = status;
                 entry.held = seconds(if run == "long" { 15_000 } else { 3000 });
-                entry.grant.token = Token(token);
+                entry.grant.token = Token(if run == "frozen" { 0 } else { token });
+                let context = contexts.entry(entry.grant.clone()).or_default();
+                context.due = every.as_ref().map(|_| "a time".to_owned());
+                context.details.stopped_by =
+                    matches!(run, "stopped" | "restarted").then(|| "SIGTERM".to_owned());
                 entry.ended_at = Some(ago(age));
                 if let Some(every) = every.clone() {
-                    schedule::note_run(
-                        &mut noted,
-                        &entry,
-                        &Due::new(every, ago(age)),
-                        now(ago(age)),
-                    );
+                    let mut due = Due::new(every, ago(age));
+                    if run == "stopped" {
+                        let call = CheckIn {
+                            key: key.clone(),
+                            due: due.clone(),
+                            waited: Duration::ZERO,
+                            stage: Stage::Granted(entry.grant.token),
+                        };
+                        call.apply(&mut noted, now(ago(age)));
+                        due.course = Course::Interrupted;
+                    }
+                    schedule::note_run(&mut noted, &entry, &due, now(ago(age)));
                 }
                 entries.push(entry);
             }
@@ -154,7 +177,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
         Past {
             refused_at,
             directory: Some("/srv".to_owned()),
-            ..Past::of(&entries, &successes)
+            ..Past::with_contexts(&entries, &successes, &contexts)
         },
     );
 }
@@ -179,16 +202,16 @@ fn each_trouble_has_its_word_and_its_step() {
     let table = "\
         ok 5d, ok 4d, ok 3d, held 2d, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            dblock force-release k (stops ./job.sh on web-2; db-1 starts next)
+            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 starts next); if it is only slow: give its line a --timeout that allows for such runs)
         daily, ok 3d, no-history, held 2d, blocked, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            dblock force-release k (stops ./job.sh on web-2; the key stays blocked)
+            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give its line a --timeout and a --grace that allow for such runs)
         ok 5d, ok 4d, ok 3d, slot 3h
             STUCK: held for 3h by deploy@web-2, usually 50m
-            dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting)
+            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
         ok 5d, long 4d, ok 3d, ok 2d, held 13h
             STUCK: held for 13h by deploy@web-2, usually 50m
-            dblock force-release k (stops ./job.sh on web-2; nobody is waiting)
+            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             start the job again (as deploy on a host that is up)
@@ -219,6 +242,15 @@ fn each_trouble_has_its_word_and_its_step() {
         failed 2h, failed 1h, held 1m
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
             wait: web-2 is running it now
+        stopped 2h, stopped 1h
+            FAILING: since <2h>, 2 runs were stopped before their end, last on web-2
+            if nobody has meant to stop it, check whether its caller times it out
+        failed 2h, stopped 1h
+            FAILING: since <2h>, 1 run was stopped before its end, and 1 failed, last on web-2
+            if nobody has meant to stop it, check whether its caller times it out
+        cron, ok 29h, stopped 5h
+            FAILING: the last run was interrupted at <5h> on web-2 (exit 3)
+            cd /srv && dblock run --key k --every 'CRON_TZ=UTC 0 2 * * *' --trigger manual -- ./job.sh (as deploy on web-2)
         daily, ok 3d, blocked 60h
             BLOCKED: overdue for 2d, blocked for 2d 12h
             ask deploy@web-2 whether the job may run
@@ -233,7 +265,7 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: web-2 must stop within 24s
         daily, ok 3d, refused 2h
             LATE: overdue for 2d, the key was busy at <2h>
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2)
+            cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh (as deploy on web-2)
         silent 1h
             LATE: no renewal from deploy@web-2 for 21s
             wait: the lease expires in 9s unless it is renewed";
@@ -260,8 +292,33 @@ fn healthy_key_has_no_diagnosis() {
         "failed 9d, failed 8d",
         "failed 3d, failed 2d, held 1d",
         "released 2h, released 1h",
+        "stopped 2h, stopped 1h, held 1m",
+        "restarted 5d, restarted 4d, restarted 3d, held 2d",
+        "ok 5d, ok 4d, ok 3d, held 5h, own-timeout 6h",
+        "cron, ok 5h, frozen 4h",
     ] {
         assert_eq!(diagnosis_of(story), None, "{story}");
+    }
+}
+
+#[test]
+fn only_the_results_of_the_job_itself_are_critical() {
+    for (story, is_mild) in [
+        ("stopped 2h, stopped 1h", true),
+        ("failed 3h, stopped 2h, failed 1h", false),
+        ("cron, ok 29h, stopped 5h", false),
+        ("ok 5d, ok 4d, ok 3d, held 5h, default-timeout 6h", true),
+        ("ok 5d, ok 4d, ok 3d, held 9h, default-timeout 6h", false),
+        // The job should be dead by now, so it cannot be killed.
+        ("ok 5d, ok 4d, ok 3d, held 9h, own-timeout 6h", false),
+        ("daily, ok 28h, held 4h", true),
+        ("daily, ok 31h, held 7h", false),
+    ] {
+        assert_eq!(
+            diagnosis_of(story).expect(story).is_mild,
+            is_mild,
+            "{story}"
+        );
     }
 }
 

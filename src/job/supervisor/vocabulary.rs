@@ -134,8 +134,8 @@ pub(crate) enum Note {
     Recovered,
     /// The job is being stopped because the lease is lost.
     Stopping(Loss),
-    /// The job did not end in time after SIGTERM, and is killed.
-    Killing,
+    /// The job did not end in time after this signal, and is killed.
+    Killing(Sig),
     /// The lease was already lost when the job had ended.
     LostBefore,
     /// The lease could not be released; it expires after this time.

@@ -24,6 +24,7 @@ fn wanted(wait_limit: WaitLimit) -> Wanted {
         kind: Kind::Run,
         claimant: Claimant::default(),
         wait_limit,
+        time_limit: None,
         outwaits_settling: wait_limit == WaitLimit::None,
         contact: 5 * SECOND,
     }

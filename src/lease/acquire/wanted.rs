@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Terms, Ttl};
+use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Terms, TimeLimit, Ttl};
 use crate::records::{Condition, Mark};
 use crate::schedule::{Due, SkipReason};
 use crate::store::StoreError;
@@ -36,6 +36,8 @@ pub(crate) struct Wanted {
     pub slot: Option<u16>,
     pub kind: Kind,
     pub claimant: Claimant,
+    /// The limit of the job, for others to read in the owner id.
+    pub time_limit: Option<TimeLimit>,
     pub wait_limit: WaitLimit,
     /// Whether to wait for a settling server beyond `wait_limit`. Settling may start with this
     /// very request, so a lone nightly job would otherwise be skipped. A caller that has set a

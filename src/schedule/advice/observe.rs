@@ -26,8 +26,8 @@ impl Observer<'_> {
         if !due.attended {
             if stage == Stage::Arriving {
                 self.note_second_line(due);
-                let is_out_of_tries =
-                    matches!(decision.skip_reason, Some(SkipReason::OutOfTries(_)));
+                let skip_reason = decision.skip_reason.as_ref();
+                let is_out_of_tries = skip_reason.is_some_and(SkipReason::is_out_of_tries);
                 remarks.reports_last_try = is_out_of_tries && self.reports_last_try(due);
             }
             if let Some(skip_reason) = decision.skip_reason.as_ref().filter(|it| it.is_served()) {

@@ -9,6 +9,7 @@ use super::evidence::{Advice, Observer};
 use super::recent::LONGEST_DEPLOYMENT;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
+use crate::records::Ledger;
 use crate::records::variants::{BY_ID_MAX, BY_TEXT_MAX, RECEIVERS_MAX, Suspicion, Variant};
 use crate::records::{JobIdentity, Variants};
 use crate::schedule::decision::due::{DAY, Due};
@@ -27,19 +28,15 @@ pub(crate) fn note_suspicion_told(rows: &mut Rows, receiver: &Key, now: Now) {
     if let Some(suspicion) = &mut variants.suspicion
         && suspicion.is_news_to(receiver)
     {
-        suspicion.told_to.push(checksum(receiver));
+        suspicion.told_to.push(Ledger::checksum(receiver));
         variants.write(rows, now);
     }
-}
-
-fn checksum(receiver: &Key) -> u32 {
-    crc32fast::hash(receiver.as_str().as_bytes())
 }
 
 impl Suspicion {
     /// A receiver that cannot be recorded is not told, because it would be told again and again.
     pub(crate) fn is_news_to(&self, receiver: &Key) -> bool {
-        !self.told_to.contains(&checksum(receiver)) && self.told_to.len() < RECEIVERS_MAX
+        !self.told_to.contains(&Ledger::checksum(receiver)) && self.told_to.len() < RECEIVERS_MAX
     }
 
     fn is_about(&self, jobs: &[JobIdentity; 2]) -> bool {

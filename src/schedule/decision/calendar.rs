@@ -50,6 +50,11 @@ impl Calendar {
         }
     }
 
+    /// Returns whether its text names its zone.
+    pub(crate) fn has_named_zone(&self) -> bool {
+        self.zone.as_ref().and_then(TimeZone::iana_name).is_some()
+    }
+
     /// Removes the zone if it has the given name, and returns whether it had.
     pub(crate) fn remove_zone(&mut self, name: &str) -> bool {
         let removed = self.zone.take_if(|zone| zone.iana_name() == Some(name));

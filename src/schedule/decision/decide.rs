@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::clock::HostClock;
 use super::due::Due;
 use super::job::ScheduledJob;
-use super::skip_reason::SkipReason;
-use crate::lock::{Holder, Key, Terms, Token};
+use super::skip_reason::{SkipReason, is_taken};
+use crate::lock::{Holder, Key, Token};
 use crate::records::journal::WrongClock;
 
 /// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
@@ -106,10 +106,4 @@ pub(in crate::schedule) fn decide(
         clock,
         wrong_clock: job.journal.clock,
     }
-}
-
-/// Returns whether a request for the key would be refused.
-fn is_taken(holders: &[Holder]) -> bool {
-    let terms = Terms::default();
-    holders.iter().any(|holder| holder.excludes(&terms))
 }

@@ -78,8 +78,13 @@ pub struct Due {
     pub(crate) attended: bool,
     /// Whether it makes up for a due time that may have passed while the host was off.
     pub(crate) catches_up: bool,
-    /// How many runs may fail for one due time. The first run whose host dies is not counted.
+    /// Whether the person has said so with `--trigger manual`. A terminal alone may be that of CI.
+    pub(crate) is_forced: bool,
+    /// How many runs may fail for one due time. The first run that is interrupted is not counted.
     pub(crate) tries: Option<u16>,
+    pub(crate) at_most_once: bool,
+    /// The value of `--wait`: how long after its due time the job may still begin.
+    pub(crate) latest_start: Option<Duration>,
     /// The value of `--grace`.
     pub(crate) grace: Option<Duration>,
     pub(crate) job: JobIdentity,
@@ -93,6 +98,21 @@ pub struct Due {
     pub(in crate::schedule) skew: i64,
     /// The due time of the last success.
     pub(crate) last_due: Option<HostTime>,
+    /// The host of the interrupted run that this start takes over from, known after its grant.
+    pub(crate) restart_of: Option<String>,
+    /// What has become of its job, known at the end of its run.
+    pub(crate) course: Course,
+}
+
+/// What has become of the job of a start that had the lock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Course {
+    /// It has had a result of its own, or a person has ended it from the keyboard.
+    #[default]
+    Finished,
+    /// dblock was asked to stop, or has lost the lease.
+    Interrupted,
+    NeverBegan,
 }
 
 impl Due {
@@ -114,7 +134,10 @@ impl Due {
             next,
             attended: false,
             catches_up: false,
+            is_forced: false,
             tries: None,
+            at_most_once: false,
+            latest_start: None,
             grace: None,
             job: JobIdentity::default(),
             origin: None,
@@ -122,6 +145,8 @@ impl Due {
             zone_candidates: Vec::new(),
             skew: 0,
             last_due: None,
+            restart_of: None,
+            course: Course::Finished,
         }
     }
 
@@ -272,7 +297,35 @@ impl Due {
     /// Returns how long to wait for the key and for the store. After that, the next due
     /// time is closer.
     pub(crate) fn wait_limit(&self) -> Duration {
-        self.remaining() / 2
+        self.within_latest_start(self.remaining() / 2)
+    }
+
+    /// Shortens a wait to what `--wait` allows. That counts from the due time, except for a person.
+    fn within_latest_start(&self, wait: Duration) -> Duration {
+        let from = if self.is_forced {
+            self.started
+        } else {
+            self.at
+        };
+        match self.latest_start {
+            Some(length) => wait.min(
+                length
+                    .saturating_add(from.since(self.started))
+                    .saturating_sub(self.started.since(from)),
+            ),
+            None => wait,
+        }
+    }
+
+    /// Returns whether `--wait` no longer allows the job to begin, after waiting for `waited`.
+    pub(in crate::schedule) fn is_too_late(&self, waited: Duration) -> bool {
+        let delay = (self.started + waited).since(self.at);
+        !self.is_forced && self.latest_start.is_some_and(|length| delay > length)
+    }
+
+    /// Returns whether the user has said that a second start for one due time matters.
+    pub(in crate::schedule) fn limits_starts(&self) -> bool {
+        self.tries.is_some() || self.at_most_once
     }
 
     /// Returns how long a start can be put off, and still be on time and able to wait for the key.
@@ -291,7 +344,7 @@ impl Due {
     /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
     /// before the next start, so that no processes pile up.
     pub(crate) fn standby(&self, ttl: Duration) -> Duration {
-        (self.wait_limit() + ttl).min(self.remaining() * 9 / 10)
+        self.within_latest_start((self.remaining() / 2 + ttl).min(self.remaining() * 9 / 10))
     }
 
     /// Returns the time after which a run under another line counts for this due time.

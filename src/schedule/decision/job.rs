@@ -7,7 +7,7 @@ use super::due::{Due, Every};
 use super::last_success::Schedule;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
-use crate::records::{Journal, ScheduleNote, ScheduleRow};
+use crate::records::{Journal, Repeats, Resolution, ScheduleNote, ScheduleRow};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// The times of a scheduled job, and its last runs.
@@ -24,6 +24,9 @@ pub(crate) struct ScheduledJob {
     pub(in crate::schedule) note: ScheduleNote,
     /// What happened at the last due times.
     pub(in crate::schedule) journal: Journal,
+    pub(in crate::schedule) repeats: Repeats,
+    /// What a person has resolved since the last success. That settles a due time as a success does.
+    pub(crate) resolution: Option<Resolution>,
 }
 
 impl ScheduledJob {
@@ -37,13 +40,24 @@ impl ScheduledJob {
         };
         let next_due = last_due + row.period();
         let calendar = row.cron_expression().parse::<Calendar>().ok();
+        let resolution = Resolution::read(row, rows);
+        let mut schedule = Schedule::of(row, now);
+        if let Some(Resolution {
+            since, interval, ..
+        }) = resolution
+        {
+            schedule.ago = since.map_or(schedule.ago, |since| now.store_time().since(since));
+            schedule.every = interval.map_or(schedule.every, Duration::from_millis);
+        }
         Self {
             calendar: calendar.map(|calendar| calendar.or_at_offset(journal.offset, next_due)),
-            schedule: Schedule::of(row, now),
+            schedule,
             now: now.store_time(),
             running: None,
             note: row.note(),
             journal,
+            repeats: Repeats::read(rows),
+            resolution,
         }
     }
 
@@ -57,16 +71,25 @@ impl ScheduledJob {
         &self.schedule.key
     }
 
-    /// Returns the host of the last success.
-    pub(crate) fn last_host(&self) -> Option<&str> {
-        self.schedule.host.as_deref()
+    /// Returns the host of the last success, and its end.
+    pub(crate) fn last_success(&self) -> Option<(&str, StoreTime)> {
+        match &self.resolution {
+            Some(resolution) => resolution.success.as_ref().map(|(host, at)| (&**host, *at)),
+            None => Some((self.schedule.host.as_deref()?, self.since())),
+        }
     }
 
-    pub(in crate::schedule) fn has_ever_succeeded(&self) -> bool {
+    /// Returns the host of the last success.
+    pub(crate) fn last_host(&self) -> Option<&str> {
+        self.last_success().map(|(host, _)| host)
+    }
+
+    /// Returns whether the job has ever succeeded, or been resolved.
+    pub(crate) fn was_ever_settled(&self) -> bool {
         self.schedule.host.is_some()
     }
 
-    /// Returns the time since the last success or, without one, since the first failure.
+    /// Returns the time since [`Self::since`].
     pub(crate) fn age(&self) -> Duration {
         self.schedule.ago
     }
@@ -75,17 +98,22 @@ impl ScheduledJob {
         self.schedule.every
     }
 
-    pub(in crate::schedule) fn every(&self) -> Every {
+    pub(crate) fn every(&self) -> Every {
         match &self.calendar {
             Some(calendar) => Every::Calendar(calendar.clone()),
             None => Every::Interval(self.interval()),
         }
     }
 
+    /// Returns the value of `--grace`, if the last run had one.
+    pub(crate) fn given_grace(&self) -> Option<Duration> {
+        self.journal.grace.map(Duration::from_millis)
+    }
+
     /// Returns whether the job has been started or declared, but no run has ever ended.
     pub(in crate::schedule) fn is_new(&self) -> bool {
         let is_expected = !self.journal.dues.is_empty() || self.journal.declared.is_some();
-        let has_ever_ended = self.has_ever_succeeded() || self.note.token != 0;
+        let has_ever_ended = self.was_ever_settled() || self.note.token != 0;
         is_expected && !has_ever_ended
     }
 
@@ -94,14 +122,15 @@ impl ScheduledJob {
         self.note.took.map(Duration::from_millis)
     }
 
-    /// Returns the end of the last success, or else when the job became known.
+    /// Returns the end of the last success, or else when the job became known. After a resolution, it
+    /// is when a success for the resolved due time would have ended.
     pub(crate) fn since(&self) -> StoreTime {
         self.now - self.age()
     }
 
     /// Returns the end of the last run, if it failed.
     pub(crate) fn failed_at(&self) -> Option<StoreTime> {
-        if self.has_ever_succeeded() {
+        if self.was_ever_settled() {
             // A success without `--every` leaves an earlier failure in the note.
             self.note.failed_at.filter(|at| *at >= self.since())
         } else if self.is_new() {
@@ -123,6 +152,9 @@ impl ScheduledJob {
     /// Returns the due time of the last success before that of a start.
     pub(in crate::schedule) fn last_success_before(&self, due: &Due) -> Option<HostTime> {
         let is_earlier = |at: &HostTime| *at < due.at;
+        if let Some(resolution) = &self.resolution {
+            return resolution.last_due.filter(is_earlier);
+        }
         let in_note = match self.note.due {
             Some(stamp) if self.note.done => Some(stamp.at),
             _ => None,
@@ -135,7 +167,7 @@ impl ScheduledJob {
     /// Derives the due time of the last success from its end. Version 0.1 and runs without
     /// `--every` record nothing else.
     fn estimated_last_due(&self) -> Option<HostTime> {
-        if !self.has_ever_succeeded() {
+        if !self.was_ever_settled() {
             return None;
         }
         let began = self.since() - self.took().unwrap_or_default();

@@ -20,6 +20,13 @@ impl DueRecord {
     }
 }
 
+impl RunRecord {
+    /// Returns whether a start has begun this run itself, in a call that it repeats.
+    pub(super) fn is_run_of(&self, due: &Due) -> bool {
+        self.started == due.started && self.job == due.job
+    }
+}
+
 impl Journal {
     /// Returns the record of a start's due time.
     pub(in crate::schedule) fn record(&self, due: &Due) -> Option<&DueRecord> {
@@ -53,12 +60,12 @@ impl Journal {
         self.run.as_ref().filter(|run| run.due == due_time)
     }
 
-    /// Returns how many runs of other starts have begun for a due time and not ended.
+    /// Returns how many runs of other starts have begun for a due time, and have had no result: they
+    /// were interrupted, or are still going.
     pub(in crate::schedule) fn unfinished_runs(&self, due: &Due) -> u16 {
         let earlier = self.record(due).map_or(0, |record| record.deaths);
-        let is_own = |run: &RunRecord| run.started == due.started && run.job == due.job;
         match self.run_for(due) {
-            Some(last) if !last.ended && !is_own(last) => earlier.saturating_add(1),
+            Some(last) if !last.ended && !last.is_run_of(due) => earlier.saturating_add(1),
             _ => earlier,
         }
     }
@@ -74,7 +81,7 @@ impl Journal {
         if self.has_begun(due, Token(token)) {
             return;
         }
-        // This start has the lock, so a run that has not ended is dead.
+        // This start has the lock, so a run that has not ended was interrupted.
         let deaths = self.unfinished_runs(due);
         let record = self.record_or_add(due);
         record.deaths = deaths;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::due::Due;
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Key, Now, Row};
-use crate::records::ScheduleRow;
+use crate::records::{Resolution, ScheduleRow};
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -60,7 +60,12 @@ impl Row {
 /// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes the
 /// last success. An unscheduled one settles only a due time that a scheduled run has already tried.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
-    let stored_period = ScheduleRow::read(rows).map(|row| row.period());
+    let stored_period = ScheduleRow::read(rows).map(|row| {
+        let interval = Resolution::read(&row, rows).and_then(|resolution| resolution.interval);
+        // A failure leaves the resolution in force, and with it the row's shorter period.
+        let interval = interval.filter(|_| entry.succeeded());
+        interval.map_or(row.period(), Duration::from_millis)
+    });
     let Some(period) = entry.every.or(stored_period) else {
         return;
     };

@@ -12,7 +12,8 @@
 //! |---|---|
 //! | `decide.rs` | how a check-in is answered |
 //! | `job.rs` | the stored facts that the others read |
-//! | `skip_reason.rs` | what makes a run needless: a success, no try left, or another run |
+//! | `skip_reason.rs` | what keeps a start from running the job: a success, no try left, another run, or the time |
+//! | `repeats.rs` | whether another start has begun the job, and whether that run was interrupted |
 //! | `note.rs`, `journal.rs`, `last_success.rs` | what runs record for that: ends, beginnings, and any success |
 //! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
 //! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
@@ -27,5 +28,6 @@ mod journal;
 pub(crate) mod last_success;
 mod note;
 pub(super) mod overdue;
+pub(super) mod repeats;
 pub(super) mod skip_reason;
 mod zone;

@@ -1,9 +1,10 @@
 //! The schedule's note: how the runs for the last due time have ended.
 
-use super::due::Due;
+use super::due::{Course, Due};
 use super::job::ScheduledJob;
 use crate::lock::{Ending, Entry, to_millis};
 use crate::records::ScheduleNote;
+use crate::records::journal::RunRecord;
 
 impl ScheduledJob {
     /// Returns whether the note is about the due time of a start.
@@ -27,8 +28,8 @@ impl ScheduledJob {
         is_overtaken && !settles_due_time
     }
 
-    /// Returns the note after the end of a run.
-    pub(in crate::schedule) fn note_after(&self, entry: &Entry, due: &Due) -> ScheduleNote {
+    /// Returns the note for the end of the run with this token, without its result.
+    fn note_for(&self, token: u64, due: &Due) -> ScheduleNote {
         let mut note = self.note.clone();
         // Each run after a success begins a new interval.
         let begins_interval = due.is_interval() && note.done;
@@ -37,7 +38,24 @@ impl ScheduledJob {
             note.done = false;
             note.failures = 0;
         }
-        note.token = entry.grant.token.0;
+        note.token = token;
+        note
+    }
+
+    /// Returns the note after a run that could not record its own end.
+    pub(in crate::schedule) fn note_after_death(&self, run: &RunRecord, due: &Due) -> ScheduleNote {
+        ScheduleNote {
+            attended: false,
+            failed_at: Some(self.now),
+            on: Some(run.job.host.clone()),
+            exit: None,
+            ..self.note_for(run.token, due)
+        }
+    }
+
+    /// Returns the note after the end of a run.
+    pub(in crate::schedule) fn note_after(&self, entry: &Entry, due: &Due) -> ScheduleNote {
+        let mut note = self.note_for(entry.grant.token.0, due);
         note.attended = due.attended;
         if entry.succeeded() {
             note.done = true;
@@ -57,13 +75,12 @@ impl ScheduledJob {
     }
 }
 
-/// Returns whether a failed run counts against the tries of its due time. It does if the job itself
-/// has exited, died of a signal or run out of time, whoever caused that. A missing command or a lost
-/// lease is the host's fault, and a person may try as often as they like.
+/// Returns whether a failed run counts against the tries of its due time. Only the job's own result
+/// does, which includes running out of time. A person may try as often as they like.
 fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
     let is_fault_of_job = matches!(
         entry.ending,
         Ending::Exited | Ending::Signaled | Ending::Timeout
     );
-    is_fault_of_job && !due.attended
+    is_fault_of_job && due.course == Course::Finished && !due.attended
 }

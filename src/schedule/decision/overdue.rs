@@ -43,7 +43,7 @@ impl ScheduledJob {
             return Some(next);
         }
         // Searching a calendar is slow, and this one search rules out most jobs in a long list.
-        if self.has_ever_succeeded() && next > self.now {
+        if self.was_ever_settled() && next > self.now {
             return None;
         }
         Some(self.due_at())
@@ -73,7 +73,7 @@ impl ScheduledJob {
     /// Returns the first due time of a declared job, until it has had a success since.
     fn first_declared(&self) -> Option<StoreTime> {
         let declared_at = self.journal.declared?.since?;
-        let has_succeeded_since = self.has_ever_succeeded() && self.since() >= declared_at;
+        let has_succeeded_since = self.was_ever_settled() && self.since() >= declared_at;
         if has_succeeded_since {
             return None;
         }
@@ -93,7 +93,7 @@ impl ScheduledJob {
     }
 
     fn calendar_due_at(&self, calendar: &Calendar) -> StoreTime {
-        if !self.has_ever_succeeded() {
+        if !self.was_ever_settled() {
             return self.every().due_time_of(self.since());
         }
         let first_due = calendar.next(self.since());
@@ -117,6 +117,12 @@ impl ScheduledJob {
         }
     }
 
+    /// Returns whether the job is due, and its grace has not yet passed.
+    pub(crate) fn is_within_grace(&self) -> bool {
+        let due = self.due_at();
+        due <= self.now + MINUTE && !self.is_past_grace(due, self.now)
+    }
+
     /// Returns whether `moment` is later than a due time and its grace.
     pub(in crate::schedule) fn is_past_grace<C: Clock>(
         &self,
@@ -138,8 +144,8 @@ impl ScheduledJob {
     }
 
     fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
-        match (self.journal.grace, &self.calendar) {
-            (Some(given), _) => Duration::from_millis(given),
+        match (self.given_grace(), &self.calendar) {
+            (Some(given), _) => given,
             (None, Some(_)) => default_grace(self.period(due)),
             (None, None) => self.interval() / 4,
         }

@@ -1,12 +1,13 @@
 //! Whether a start has to run its job. It has to, unless one of these is found, in this order: a
-//! success for its due time, no try left, or a run in progress.
+//! resolution or a success for its due time, no try left, a run in progress, an earlier run under
+//! `--at-most-once`, or the end of `--wait`.
 
 use std::time::Duration;
 
 use super::due::{Due, Every, TRIAL};
 use super::job::ScheduledJob;
 use super::overdue::is_usual;
-use crate::lock::{Holder, Kind, State};
+use crate::lock::{Holder, Kind, State, Terms};
 
 /// The reason for skipping a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -27,12 +28,31 @@ pub enum SkipReason {
     Overrun,
     /// This many runs have failed, and no more are allowed.
     OutOfTries(u16),
+    /// With `--at-most-once`: the job has already been started for this due time.
+    #[non_exhaustive]
+    AlreadyStarted {
+        /// The host that started it.
+        host: String,
+    },
+    /// With `--wait`: it is too long after the due time.
+    TooLate,
+    /// A person has dealt with this due time.
+    #[non_exhaustive]
+    Resolved {
+        /// The user and the host.
+        by: String,
+    },
 }
 
 impl SkipReason {
     /// Returns whether it holds for the rest of the due time.
     pub(crate) fn is_final(&self) -> bool {
-        matches!(self, Self::Done { .. } | Self::OutOfTries(_))
+        !matches!(self, Self::Running | Self::Overrun)
+    }
+
+    /// Returns whether the job has had all the runs that its line allows.
+    pub(crate) fn is_out_of_tries(&self) -> bool {
+        matches!(self, Self::OutOfTries(_) | Self::AlreadyStarted { .. })
     }
 
     /// Returns whether another start takes care of the due time.
@@ -50,9 +70,35 @@ impl ScheduledJob {
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        self.success(due, rows, waited)
+        self.resolved(due, waited)
+            .or_else(|| self.success(due, rows, waited))
             .or_else(|| self.out_of_tries(due, rows))
             .or_else(|| self.run_in_progress(due, rows, waited))
+            .or_else(|| self.forbidden_start(due, rows, waited))
+    }
+
+    fn resolved(&self, due: &Due, waited: Duration) -> Option<SkipReason> {
+        let resolution = self.resolution.as_ref()?;
+        // With an interval, a start that has been waiting may have any due time.
+        let was_waiting = due.is_interval() && self.now.since(resolution.at) < waited;
+        let by = resolution.by.clone();
+        (was_waiting || self.has_recorded_success(due)).then_some(SkipReason::Resolved { by })
+    }
+
+    /// Applies `--at-most-once` and `--wait`. While the key is taken, the start waits as usual: the
+    /// holder may yet succeed, and a start that gives up has to name it.
+    fn forbidden_start(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
+        if is_taken(rows) {
+            return None;
+        }
+        if due.at_most_once
+            && !due.is_forced
+            && let Some(host) = self.earlier_run(due)
+        {
+            let host = host.to_owned();
+            return Some(SkipReason::AlreadyStarted { host });
+        }
+        due.is_too_late(waited).then_some(SkipReason::TooLate)
     }
 
     /// Finds a success that counts for this start. For an interval, only a `done` row can show one.
@@ -76,7 +122,7 @@ impl ScheduledJob {
         Some(SkipReason::Done { host, ago, next_in })
     }
 
-    fn has_recorded_success(&self, due: &Due) -> bool {
+    pub(super) fn has_recorded_success(&self, due: &Due) -> bool {
         let is_in_note = self.note.done && self.note_covers(due);
         is_in_note || self.journal.record(due).is_some_and(|record| record.done)
     }
@@ -113,16 +159,18 @@ impl ScheduledJob {
         let tries = due.tries?;
         let has_failed = self.note_covers(due) && !self.note.done;
         let failures = if has_failed { self.note.failures } else { 0 };
-        // A run that has not ended is dead, unless it still has its lease.
+        // A run without a result was interrupted, unless it still has its lease.
         let is_one_alive = rows.iter().any(|row| row.state.is_live());
         let unfinished = self.journal.unfinished_runs(due);
-        let deaths = unfinished.saturating_sub(u16::from(is_one_alive));
-        // The first death uses up no try, because it need not be the job's fault.
-        let used = failures.saturating_add(deaths.saturating_sub(1));
+        let interruptions = unfinished.saturating_sub(u16::from(is_one_alive));
+        // The first interruption uses up no try, because it need not be the job's fault.
+        let used = failures.saturating_add(interruptions.saturating_sub(1));
         if used < tries {
             return None;
         }
-        Some(SkipReason::OutOfTries(failures.saturating_add(deaths)))
+        Some(SkipReason::OutOfTries(
+            failures.saturating_add(interruptions),
+        ))
     }
 
     fn run_in_progress(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
@@ -137,6 +185,12 @@ impl ScheduledJob {
             None
         }
     }
+}
+
+/// Returns whether a request for the key would be refused.
+pub(super) fn is_taken(holders: &[Holder]) -> bool {
+    let terms = Terms::default();
+    holders.iter().any(|holder| holder.excludes(&terms))
 }
 
 impl Due {

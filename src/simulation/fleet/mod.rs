@@ -9,11 +9,13 @@
 //! | `story.rs` | a fleet made of these, and its starts |
 //! | `play.rs` | starts, runs and checks in virtual time |
 //! | `oracle.rs` | what has to be true afterwards |
+//! | `interruptions.rs` | shutdowns, crashes and outages under `--tries` and `--at-most-once`, beside older hosts |
 //! | `alerts/` | a month of failures, blocks and outages, judged by what receivers of alerts hear |
 
 mod alerts;
 mod command;
 mod host;
+mod interruptions;
 mod line;
 mod mistake;
 mod oracle;

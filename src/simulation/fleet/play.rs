@@ -258,6 +258,7 @@ fn wanted(start: &Start) -> Wanted {
         kind: Kind::Run,
         claimant: claimant(start),
         wait_limit: WaitLimit::None,
+        time_limit: None,
         outwaits_settling: false,
         contact: Duration::from_secs(5),
     };

@@ -14,7 +14,7 @@ pub(super) enum Quirk {
     Interval,
     /// Each host starts once in the interval, less than half of it after the first.
     OwnTimesInAnInterval,
-    RandomDelayWithinGrace,
+    RandomDelayHarmless,
     StaggeredLines,
     ZoneSetForTheJob,
     CronJob,
@@ -33,7 +33,7 @@ impl Quirk {
         }
         if period == DAY {
             suitable.extend([
-                Self::RandomDelayWithinGrace,
+                Self::RandomDelayHarmless,
                 Self::StaggeredLines,
                 Self::ZoneSetForTheJob,
                 Self::SundayLine,
@@ -64,7 +64,7 @@ impl Quirk {
                         line.delay = offset..offset + 2 * SECOND;
                     }
                 }
-                Self::RandomDelayWithinGrace => {
+                Self::RandomDelayHarmless => {
                     line.delay = 0..6 * HOUR;
                     line.grace = Some(Duration::from_secs(7 * 3600));
                 }

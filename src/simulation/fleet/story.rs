@@ -133,7 +133,7 @@ impl Story {
         );
         let starts_on_different_days = matches!(
             self.quirk,
-            Quirk::RandomDelayWithinGrace | Quirk::OwnTimesInAnInterval
+            Quirk::RandomDelayHarmless | Quirk::OwnTimesInAnInterval
         ) || matches!(
             self.mistake,
             Some(

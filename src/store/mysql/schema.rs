@@ -61,7 +61,7 @@ pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) 
      VALUES ('trim_history', '1') ON DUPLICATE KEY UPDATE value='1'";
 
 /// The columns of the history that a separate statement fills. They are optional.
-const DETAILS: [&str; 3] = ["output", "due", "directory"];
+const DETAILS: [&str; 4] = ["output", "due", "directory", "details"];
 
 /// The schema version. A dblock refuses a newer one: raise it with a change that
 /// older dblocks must not work with.
@@ -241,12 +241,12 @@ fn show(client: &mut ReconnectingClient, table: &str) -> Result<Option<TableSche
     Ok(shown.and_then(|shown| TableSchema::parse(&shown.cell::<String>(1)?)))
 }
 
-/// Returns whether the result of `SHOW CREATE TABLE` has all of these columns.
-pub(super) fn has_columns(shown: &StatementResult, names: &[&str]) -> bool {
+/// Returns whether the result of `SHOW CREATE TABLE` has a column.
+pub(super) fn has_column(shown: &StatementResult, name: &str) -> bool {
     let table = shown
         .cell::<String>(1)
         .and_then(|text| TableSchema::parse(&text));
-    table.is_some_and(|table| names.iter().all(|name| table.column(name).is_some()))
+    table.is_some_and(|table| table.column(name).is_some())
 }
 
 /// Judges the results of [`describe`], and returns the columns that the lock table

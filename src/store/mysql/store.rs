@@ -341,15 +341,12 @@ impl SqlStore for MysqlStore {
         schema::ENABLE_TRIMMING.to_owned()
     }
 
-    fn may_use_contexts(&mut self) -> Result<bool> {
-        // Without the columns the statement fails, which costs less than a check.
-        Ok(true)
-    }
+    const LOGS_ERRORS: bool = false;
 
     const CONTEXT_PROBE: &str = "SHOW CREATE TABLE dblock_history";
 
-    fn has_context_columns(probed: &StatementResult) -> bool {
-        schema::has_columns(probed, &["due", "directory"])
+    fn has_column(probed: &StatementResult, name: &str) -> bool {
+        schema::has_column(probed, name)
     }
 
     fn release_after(

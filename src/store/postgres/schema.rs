@@ -282,10 +282,15 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
 }
 
 /// The optional columns, in the order in which they are added.
-const CONTEXT: [&str; 2] = ["dblock.history.due", "dblock.history.directory"];
+const CONTEXT: [&str; 3] = [
+    "dblock.history.due",
+    "dblock.history.directory",
+    "dblock.history.details",
+];
 
-/// Selects a row if the history has the columns of a run's context.
-pub(super) const CONTEXT_PROBE: &str = "SELECT attnum FROM pg_attribute WHERE attname='directory' AND attrelid=\
+/// Selects the last column that each version has added for a run's context.
+pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
+    WHERE attname IN ('directory','details') AND attrelid=\
     (SELECT oid FROM pg_class WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
 
 /// Judges the lock table, and returns advice if anything else is missing.

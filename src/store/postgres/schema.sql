@@ -70,6 +70,7 @@ CREATE TABLE IF NOT EXISTS dblock.history (
   output      text, -- the last lines of a failed job, if keep-output is set
   due         text, -- the due time of a scheduled run, as in RFC 3339
   directory   text, -- the working directory of a scheduled or failed run
+  details     text, -- more about such a run, as JSON
   PRIMARY KEY (token, owner_id)
 );
 CREATE INDEX IF NOT EXISTS history_end ON dblock.history (ended_at);

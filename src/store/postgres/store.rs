@@ -464,16 +464,15 @@ impl SqlStore for PostgresStore {
         schema::enable_trimming()
     }
 
-    fn may_use_contexts(&mut self) -> Result<bool> {
-        // Without the columns, the server would log an error for each run.
-        let probed = self.client.ask(Self::CONTEXT_PROBE)?;
-        Ok(Self::has_context_columns(&probed))
-    }
+    const LOGS_ERRORS: bool = true;
 
     const CONTEXT_PROBE: &str = schema::CONTEXT_PROBE;
 
-    fn has_context_columns(probed: &StatementResult) -> bool {
-        !probed.rows.is_empty()
+    fn has_column(probed: &StatementResult, name: &str) -> bool {
+        probed
+            .rows
+            .iter()
+            .any(|row| row.get("attname") == Some(name))
     }
 
     fn release_after(

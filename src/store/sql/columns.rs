@@ -9,6 +9,7 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Key, Kind, Owner, Phase, Request, Revocation, Row,
     Skips, Token, Waiter,
 };
+use crate::records::RunDetails;
 use crate::store::RunContext;
 use crate::store::error::{Result, StoreError};
 
@@ -137,6 +138,7 @@ impl dyn Columns + '_ {
         Ok(RunContext {
             due: self.optional_text("due")?,
             directory: self.optional_text("directory")?,
+            details: RunDetails::from_json(&self.optional_text("details")?.unwrap_or_default()),
         })
     }
 

@@ -191,11 +191,14 @@ impl Dialect {
         format!("UPDATE {table} SET {changes} WHERE {which}")
     }
 
-    pub(crate) fn context_columns(&self, context: &RunContext) -> [Assignment; 2] {
-        [
+    pub(crate) fn context_columns(&self, context: &RunContext) -> Vec<Assignment> {
+        let mut columns = vec![
             ("due", self.optional(context.due.as_deref())),
             ("directory", self.optional(context.directory.as_deref())),
-        ]
+        ];
+        let details = context.details.to_json();
+        columns.extend(details.map(|json| ("details", self.text(&json))));
+        columns
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.

@@ -77,15 +77,25 @@ pub(in crate::store) trait SqlStore:
     /// Returns the statement for [`History::enable_trimming`].
     fn mark_for_trimming() -> String;
 
-    /// Returns whether to send statements about the columns of a [`RunContext`], which the
-    /// tables of an earlier version lack.
-    fn may_use_contexts(&mut self) -> Result<bool>;
-
-    /// A query that shows whether the history has these columns. It waits for no lock.
+    /// A query that shows which columns of a [`RunContext`] the history has. The tables of an earlier
+    /// version lack some. It waits for no lock.
     const CONTEXT_PROBE: &str;
 
+    /// Whether the server logs a statement that names a missing column. If not, trying the statement
+    /// costs less than that query.
+    const LOGS_ERRORS: bool;
+
     /// Reads the result of that query.
-    fn has_context_columns(probed: &StatementResult) -> bool;
+    fn has_column(probed: &StatementResult, name: &str) -> bool;
+
+    /// Returns as much of a context as the history has columns for.
+    fn storable(context: &RunContext, probed: &StatementResult) -> Option<RunContext> {
+        if Self::has_column(probed, "details") {
+            Some(context.clone())
+        } else {
+            Self::has_column(probed, "directory").then(|| context.without_details())
+        }
+    }
 
     /// Does what [`Locks::release`] does. With `last`, the answer is [`Released::NotHeld`] whenever
     /// the lease has not ended, and the store still counts as its holder then.
@@ -190,10 +200,13 @@ impl<S: SqlStore> Records for S {
         if !is_held || !change.can_be_chained() {
             return Ok(false);
         }
+        let context = context
+            .zip(probed)
+            .and_then(|(context, probed)| S::storable(context, probed));
         let last = LastRecords {
             change,
             keeps_row: rows.contains_key(&grant.slot),
-            context: context.filter(|_| probed.is_some_and(S::has_context_columns)),
+            context: context.as_ref(),
         };
         // The rule has recorded the run in the schedule, so the release must not.
         let was_missing = self.state().run.is_missing_from_schedule();
@@ -264,18 +277,24 @@ impl<S: SqlStore> History for S {
     }
 
     fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
-        let is_kept = self.state().run.has_kept_context_of(grant);
-        if !is_kept && self.writes_history() && self.may_use_contexts()? {
-            let update = S::Client::SQL.keep_context(grant, context);
-            self.client().ask(update)?;
+        if self.state().run.has_kept_context_of(grant) || !self.writes_history() {
+            return Ok(());
+        }
+        let update = |context: &_| S::Client::SQL.keep_context(grant, context);
+        if !S::LOGS_ERRORS {
+            match self.client().ask(update(context)) {
+                Err(Schema(_)) if *context != context.without_details() => {}
+                answer => return answer.map(drop),
+            }
+        }
+        let probed = self.client().ask(S::CONTEXT_PROBE)?;
+        if let Some(context) = S::storable(context, &probed) {
+            self.client().ask(update(&context))?;
         }
         Ok(())
     }
 
     fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
-        if !self.may_use_contexts()? {
-            return Ok(HashMap::new());
-        }
         self.client().contexts(grants)
     }
 

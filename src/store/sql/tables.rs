@@ -153,10 +153,8 @@ pub(crate) trait Tables {
                 grants.iter().map(|grant| Self::SQL.number(grant.token.0)),
                 ",",
             );
-            let query = format!(
-                "SELECT lock_key, slot, owner_id, token, due, directory FROM {table} \
-                 WHERE token IN ({tokens}) AND COALESCE(due, directory) IS NOT NULL"
-            );
+            // The table of an earlier version lacks some of the columns.
+            let query = format!("SELECT * FROM {table} WHERE token IN ({tokens})");
             found.extend(self.select(&[query], |row| Ok((row.grant()?, row.context()?)))?);
         }
         Ok(found)

@@ -110,6 +110,7 @@ const HISTORY: Definition = Definition {
         ("output", "TEXT"),
         ("due", "TEXT"),
         ("directory", "TEXT"),
+        ("details", "TEXT"),
     ],
     rest: ", PRIMARY KEY (token, owner_id)) WITHOUT ROWID; \
            CREATE INDEX dblock_history_ended_at ON dblock_history (ended_at)",

@@ -64,10 +64,23 @@ impl AlertItem {
         match notice {
             Notice::Trouble(problem) => Self::of_problem(AlertEvent::Trouble, key, problem),
             Notice::Reminder(problem) => Self::of_problem(AlertEvent::Reminder, key, problem),
-            Notice::Recovered { from, success } => {
-                Self::of_recovery(key, from, success.as_ref(), now)
-            }
+            Notice::Recovered {
+                from,
+                success,
+                resolution,
+            } => Self::of_recovery(key, from, success.as_ref(), resolution.as_deref(), now),
             Notice::Missed(problem) => Self::of_problem(AlertEvent::Missed, key, problem),
+            Notice::Restarted { problem } => {
+                let name = Notice::RESTARTED;
+                let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
+                let summary = format!("{key}: {name}. {}{rest}", first.to_uppercase());
+                let step = "check whether a part of the work was done twice";
+                Self {
+                    key: Some(key.clone()),
+                    diagnosis: Some(name.to_owned()),
+                    ..Self::new(AlertEvent::Trouble, notice.severity(), &summary, Some(step))
+                }
+            }
             Notice::Suspected { problem, step } => Self {
                 key: Some(key.clone()),
                 ..Self::new(
@@ -94,13 +107,23 @@ impl AlertItem {
         }
     }
 
-    fn of_recovery(key: &Key, trouble: &str, success: Option<&Success>, now: HostTime) -> Self {
-        let how = match success {
-            Some(run) => {
+    fn of_recovery(
+        key: &Key,
+        trouble: &str,
+        success: Option<&Success>,
+        resolution: Option<&str>,
+        now: HostTime,
+    ) -> Self {
+        let how = match (resolution, success) {
+            (Some(by_whom), _) => format!("It was resolved {by_whom}"),
+            (None, Some(run)) => {
                 let at = moment_in_zone(run.at, now);
                 format!("It succeeded at {at} on {}", run.host)
             }
-            None => "It no longer needs attention".to_owned(),
+            (None, None) if trouble == Notice::RESTARTED => {
+                "You will hear more only if that run fails".to_owned()
+            }
+            (None, None) => "It no longer needs attention".to_owned(),
         };
         let summary = format!("{key}: RECOVERED from {trouble}. {how}");
         Self {

@@ -356,8 +356,8 @@ mod tests {
             headline: "again".to_owned(),
             step: NextStep::Command("dblock run".to_owned()),
             effect: Some("on web-1".to_owned()),
-            follow_up: None,
-            retire: None,
+            follow_ups: Vec::new(),
+            is_mild: false,
         };
         let mut overview = Overview::default();
         overview

@@ -1,25 +1,24 @@
 //! The tables and lines of `dblock history`.
 
-use std::collections::HashMap;
-
 use super::timeline::Glyph;
 use crate::health::Overview;
-use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
+use crate::lock::{Cause, Claimant, Entry, Key, Kind, Skips, State};
 use crate::masking::shown_command;
-use crate::output::screen::{Screen, Tone, quoted, width};
+use crate::output::screen::{Screen, Tone, max_width, quoted, width, wrapped};
 use crate::output::sentences::{at_host, note};
 use crate::output::table::{column, table};
 use crate::output::text::{local, moment, plain, rough};
 use crate::system::clock;
 use crate::system::moment::HostTime;
-use crate::views::endings::{outcome, reason};
+use crate::views::endings::{outcome, reason, restart, stop};
+use crate::views::json::Details;
 use crate::views::status::{headline, last_success};
 
 /// Returns the table of `history`.
 pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String {
     let mut table = HistoryTable::new(screen);
     table.measure(entries);
-    table.page(entries, &HashMap::new()) + table.end()
+    table.page(entries, &Details::default()) + table.end()
 }
 
 /// The table of `history`, a page at a time. Pages line up if all were measured first.
@@ -33,6 +32,7 @@ pub(crate) struct HistoryTable {
 
 impl HistoryTable {
     const SLOT: usize = 2;
+    const NOTE: usize = 8;
     /// Lines of output that a terminal shows for each failure but the latest.
     const EARLIER_LINES: usize = 3;
 
@@ -79,7 +79,8 @@ impl HistoryTable {
     }
 
     /// Returns the next rows, each with the output of its job below it.
-    pub(crate) fn page(&mut self, entries: &[Entry], outputs: &HashMap<Grant, String>) -> String {
+    pub(crate) fn page(&mut self, entries: &[Entry], details: &Details) -> String {
+        let outputs = &details.outputs;
         let columns = [
             column("ENDED", 16, 0).in_zone(self.now),
             column("KEY", 12, 0),
@@ -91,7 +92,15 @@ impl HistoryTable {
             column("COMMAND", 16, 3),
             column("NOTE", 16, 4),
         ];
-        let row = |entry| (self.cells(entry), Glyph::of(entry).style().tone);
+        let row = |entry| {
+            let mut cells = self.cells(entry);
+            // A script expects one line for each entry, and a narrow screen has no last column.
+            if self.screen.is_none() {
+                let notes = remark(entry).into_iter().chain(events(entry, details));
+                cells[Self::NOTE] = Vec::from_iter(notes).join("; ");
+            }
+            (cells, Glyph::of(entry).style().tone)
+        };
         // This row only sets the widths.
         let ruler = [(self.widest.clone(), Tone::Good)];
         let rows = table(&columns, entries.iter().map(row).chain(ruler), self.screen);
@@ -107,6 +116,15 @@ impl HistoryTable {
             .rfind(|entry| outputs.contains_key(&entry.grant));
         for (entry, row) in entries.iter().zip(rows) {
             text += row;
+            if self.screen.is_some() {
+                let resolution = entry
+                    .why_resolved()
+                    .map(|why| format!("by {}: {why}", at_host(&entry.claimant)));
+                for event in events(entry, details).chain(resolution) {
+                    let lines = wrapped(&plain(&format!("  {event}")), max_width(self.screen), 2);
+                    text += &(lines.join("\n") + "\n");
+                }
+            }
             if let Some(output) = outputs.get(&entry.grant) {
                 text += &self.quote(output, Some(entry) == latest);
             }
@@ -133,6 +151,18 @@ impl HistoryTable {
             "nothing is recorded\n"
         }
     }
+}
+
+/// Returns what has happened to a run that its entry does not show.
+fn events(entry: &Entry, details: &Details) -> impl Iterator<Item = String> {
+    let details = details
+        .contexts
+        .get(&entry.grant)
+        .map(|context| &context.details);
+    details
+        .and_then(restart)
+        .into_iter()
+        .chain(details.and_then(stop))
 }
 
 pub(super) fn command(kind: Kind, who: &Claimant) -> String {

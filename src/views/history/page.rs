@@ -320,8 +320,9 @@ fn right_now(overview: &Overview) -> Markup {
                     span class={ "outcome " (class) } { (diagnosis.kind) } " " (diagnosis.headline)
                     p { "Do now: " (step(&diagnosis.step)) }
                     @if let Some(effect) = &diagnosis.effect { p class="faint" { (effect) } }
-                    @for (label, command) in diagnosis.further_commands() {
-                        p { span class="label" { (label) } ": " code { (command) } }
+                    @for next in &diagnosis.follow_ups {
+                        p { span class="label" { (next.label) } ": " (step(&next.step)) }
+                        @if let Some(effect) = &next.effect { p class="faint" { (effect) } }
                     }
                 }
             }

@@ -7,12 +7,12 @@ use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
 use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone, max_width, quoted, shortened, wrapped};
-use crate::output::sentences::{at_host, end_of, frequency, missed_times};
+use crate::output::sentences::{at_host, end_of, frequency, missed_times, restart};
 use crate::output::text::{moment_in_zone, plain, rough};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
-use crate::views::endings::{outcome, reason};
+use crate::views::endings::{outcome, reason, stop};
 
 /// The column in which values start.
 pub(crate) const INDENT: usize = 12;
@@ -149,15 +149,19 @@ impl Card {
     }
 
     fn steps(&mut self, diagnosis: &Diagnosis) {
-        match &diagnosis.step {
-            NextStep::Command(command) => self.verbatim("do now", command),
-            NextStep::Sentence(sentence) => self.add("do now", sentence),
+        self.step("do now", &diagnosis.step, diagnosis.effect.as_deref());
+        for next in &diagnosis.follow_ups {
+            self.step(next.label, &next.step, next.effect.as_deref());
         }
-        if let Some(effect) = &diagnosis.effect {
+    }
+
+    fn step(&mut self, label: &str, step: &NextStep, effect: Option<&str>) {
+        match step {
+            NextStep::Command(command) => self.verbatim(label, command),
+            NextStep::Sentence(sentence) => self.add(label, sentence),
+        }
+        if let Some(effect) = effect {
             self.add("", effect);
-        }
-        for (label, command) in diagnosis.further_commands() {
-            self.verbatim(label, command);
         }
     }
 
@@ -243,6 +247,12 @@ impl Card {
         {
             self.failed_run(facts, run, output);
         }
+        if let Some((at, by_whom)) = facts.resolution() {
+            self.add(
+                "resolved",
+                &format!("{} {by_whom}", moment_in_zone(at, facts.now)),
+            );
+        }
         if let Some(run) = facts.success() {
             let mut text = format!("{} on {}", moment_in_zone(run.at, facts.now), run.host);
             if let Some(took) = run.took {
@@ -265,7 +275,7 @@ impl Card {
         let host = &run.claimant.host;
         let took = rough(run.held);
         self.add("last run", &format!("{how}: {at} on {host}, after {took}"));
-        if let Some(reason) = reason(run) {
+        if let Some(reason) = reason(run).or_else(|| stop(&facts.past.details)) {
             self.add("", &reason);
         }
         let lines: Vec<_> = output.iter().flat_map(|text| text.lines()).collect();
@@ -292,6 +302,9 @@ impl Card {
         self.add("due", &due);
         if let Some(missed) = schedule.missed() {
             self.add("missed", &missed_times(missed, now));
+        }
+        if let Some(last) = schedule.job.restarts().last() {
+            self.add("restarted", &restart(last, now));
         }
         if let Some(overrun) = schedule.overrun() {
             let ended = moment_in_zone(overrun.ended, now);

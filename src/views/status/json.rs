@@ -71,14 +71,14 @@ struct NoLease {
 impl<'a> ScheduleJson<'a> {
     /// Returns the JSON form of a schedule.
     pub(crate) fn new(schedule: &'a ScheduleState, now: HostTime) -> Self {
-        let host = schedule.job.last_host();
-        let ended_at = now - schedule.job.age();
+        let success = schedule.job.last_success();
+        let by_own_clock = |at| now - schedule.job.now.since(at);
         Self {
             key: schedule.job.key(),
             state: idle_state(schedule),
-            host,
+            host: schedule.job.last_host(),
             every_ms: to_millis(schedule.job.interval()),
-            last_success_at: host.and(rfc3339(ended_at)),
+            last_success_at: success.and_then(|(_, at)| rfc3339(by_own_clock(at))),
             cron: schedule.job.calendar.as_ref().map(ToString::to_string),
             due_at: rfc3339(schedule.job.due_at()),
             missed: schedule.missed().map_or(0, |missed| missed.total),

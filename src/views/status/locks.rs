@@ -122,6 +122,10 @@ pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<
 pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
     let at = moment_in_zone(schedule.job.since(), now);
     let every = frequency(schedule);
+    if let Some(resolution) = &schedule.job.resolution {
+        let at = moment_in_zone(resolution.at, now);
+        return format!("resolved {at}, due {every}");
+    }
     match schedule.job.last_host() {
         Some(host) => format!("last ok {at} on {host}, due {every}"),
         None => format!("no success since {at}, due {every}"),

@@ -36,8 +36,11 @@ fn trouble_comes_first_and_healthy_keys_are_folded() {
     let expected = "1 job needs attention: 1 STUCK.
 
 job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
-  do now    dblock force-release job-42
+  do now    see whether it still works, in its log or with 'pstree -ap 27891' on
+            web-2
+  if hung   dblock force-release job-42
             stops ./job.sh on web-2; db-1 starts next
+  if slow   give its line a --timeout and a --grace that allow for such runs
 
 KEY     STATE  FOR  ALIVE   HOLDER
 job-41  held   7s   manual  deploy@web-2
@@ -140,7 +143,7 @@ fn a_card_answers_what_people_ask() {
             |  [2Jtwo
   last ok   <2d> on web-2, after 50m
   due       every 1d; overdue for 1d
-  do now    cd /srv && dblock run --key k -- ./job.sh
+  do now    cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh
             as deploy on web-2, once the cause is fixed
 ";
     assert_eq!(card_of("daily, ok 2d, failed 1h"), dated(failing));

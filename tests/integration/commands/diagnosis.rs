@@ -37,7 +37,10 @@ fn a_failing_job_is_named_everywhere_and_its_step_cures_it(store: &TestStore) {
             .run()
             .code(1);
     }
-    let step = format!("dblock run --key k -- cat {}", input.display());
+    let step = format!(
+        "dblock run --key k --keep-output -- cat {}",
+        input.display()
+    );
     for (words, status) in [
         ("status", 0),
         ("status k", 77),
@@ -90,7 +93,7 @@ fn a_stuck_job_is_found_behind_many_rows(store: &TestStore) {
         store,
         "status --check",
         0,
-        "do now: dblock force-release z (",
+        "if it hangs: dblock force-release z (",
     );
 }
 
@@ -103,7 +106,10 @@ fn a_scheduled_run_that_gives_up_says_what_to_do(store: &TestStore) {
     clock.set_to(jiff::Timestamp::now().as_second() / 3600 * 3600 + 3 * 3600 + 45);
     let run = store.run("k").args(["--every", "CRON_TZ=UTC * * * * *"]);
     let refused = clock.on_the_host_of(run.job("true")).run().code(75);
-    refused.one_line(&["STUCK: held for 2d by ", "do now: dblock force-release k ("]);
+    refused.one_line(&[
+        "STUCK: held for 2d by ",
+        "if it hangs: dblock force-release k (",
+    ]);
 }
 
 #[test]

@@ -546,11 +546,12 @@ fn reported(store: &TestStore) -> Dblock {
     store.run("k").arg("--report").arg(store.file("report"))
 }
 
-const REPORT_FIELDS: [&str; 15] = [
+const REPORT_FIELDS: [&str; 16] = [
     "acquired_at",
     "due",
     "held_ms",
     "holder",
+    "interrupted",
     "key",
     "last_due",
     "outcome",

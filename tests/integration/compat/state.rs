@@ -1,7 +1,10 @@
 //! The state that hosts share from 0.2.1 on: marks, the journal and the ledger of alerts.
 
+use nix::sys::signal::Signal::SIGTERM;
+
 use super::hosts::{Host, Pairing};
 use super::stored::hand_over;
+use crate::support::fleet::due_half_a_day_ago;
 
 const SYNC: &str = "0 2 * * * /srv/shop/bin/sync\n";
 const REPORT: &str = "0 3 * * * /srv/shop/bin/report\n";
@@ -83,6 +86,72 @@ pub(super) fn a_retired_job_stays_recovered(pairing: Pairing) {
         assert!(new.ok("alert").text().contains("RECOVERED"));
         for host in [old, new, old] {
             host.ok("alert").stdout("").quiet();
+        }
+    });
+}
+
+/// The earlier version takes a resolution for a success, so it neither runs the job nor reports it.
+pub(super) fn a_resolved_job_stays_recovered(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        let line = format!("run -k k {} --", due_half_a_day_ago());
+        old.shell(&format!("dblock {line} false")).run().code(1);
+        assert!(old.ok("alert").text().contains("FAILING"));
+        new.ok("resolve k --reason known");
+        assert!(old.ok("alert").text().contains("RECOVERED"));
+        for host in [new, old, new] {
+            host.ok("alert").stdout("").quiet();
+            host.ok("status --check k");
+        }
+        old.shell(&format!("dblock {line} false")).run().code(0);
+    });
+}
+
+pub(super) fn an_older_host_takes_over_after_a_shutdown(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        let line = format!(
+            "dblock run -k k {} --tries 1 -- sh -c",
+            due_half_a_day_ago()
+        );
+        let mut first = new
+            .shell(&format!("exec {line} 'echo $$; exec sleep 600'"))
+            .start();
+        first.job();
+        first.signal(SIGTERM);
+        first.wait();
+        old.shell(&format!("{line} 'echo ran'"))
+            .run()
+            .code(0)
+            .stdout("ran\n");
+        old.ok("alert").stdout("");
+        assert!(new.ok("alert").text().contains("RESTARTED"));
+        for host in [old, new] {
+            host.ok("alert").stdout("").quiet();
+        }
+    });
+}
+
+/// The earlier version calls it critical and this one a warning, but only one of them ends it.
+pub(super) fn cancelled_runs_cause_no_contradictions(pairing: Pairing) {
+    if !pairing.store.has_history() {
+        return;
+    }
+    pairing.both_ways(|first, second| {
+        let start = || {
+            let mut run = second
+                .shell("exec dblock run -k k -- sh -c 'echo $$; exec sleep 600'")
+                .start();
+            run.job();
+            run
+        };
+        let told = || [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
+        for round in 0..4 {
+            let run = start();
+            assert!(!told().concat().contains("RECOVERED"));
+            run.signal(SIGTERM);
+            run.wait();
+            let told = told();
+            assert_eq!(told[0].contains("FAILING"), round == 1, "{told:?}");
+            assert_eq!(told[2..], ["", ""]);
         }
     });
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal::SIGTERM;
 
 use crate::support::dblock::Dblock;
+use crate::support::fleet::due_half_a_day_ago;
 use crate::support::server::{Server, query_on};
 use crate::support::store::TestStore;
 use crate::support::wait;
@@ -39,6 +40,28 @@ fn timing_a_scheduled_run_takes_ten_round_trips_on_postgres() {
     let store = TestStore::postgres();
     let counts = (0..6).map(|number| round_trips(&store, &format!("job-{number}")));
     assert_eq!(counts.min(), Some(10));
+}
+
+#[test]
+fn timing_tries_and_at_most_once_cost_no_further_round_trip() {
+    for option in ["--tries=1", "--at-most-once"] {
+        let store = TestStore::on_server();
+        let (url, proxy) = store.proxy();
+        let line = |job| {
+            format!(
+                "dblock run -k k {} {option} --ttl 9s -- {job}",
+                due_half_a_day_ago()
+            )
+        };
+        // The first run of such a line adds a row.
+        store.shell(&line("/no/such/job")).run().code(127);
+        store
+            .shell(&line("true"))
+            .env("DBLOCK_URL", &url)
+            .run()
+            .code(0);
+        assert_eq!(proxy.round_trips(), 8, "{option}");
+    }
 }
 
 /// Checks that a run succeeds in silence, that it counts, and that its key is free.

@@ -16,6 +16,12 @@ use super::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 pub(crate) const NIGHTLY: &str = "--every '0 2 * * *'";
 
+/// Returns the option for a daily job that, by the real clock, was due about twelve hours ago.
+pub(crate) fn due_half_a_day_ago() -> String {
+    let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
+    format!("--every 'CRON_TZ=UTC 0 {hour} * * *'")
+}
+
 /// Generates a test for each kind of store from each function that takes a fleet. The servers keep
 /// the real time.
 macro_rules! on_every_fleet {
@@ -135,7 +141,10 @@ impl<'server> Fleet<'server> {
             .shell(&format!("exec {command}"))
             .env("DBLOCK_URL", &self.url)
             .env("K", &self.key);
-        let call = if self.url.starts_with("redis") {
+        let needs_password = ["redis", "mysql", "postgres"]
+            .iter()
+            .any(|scheme| self.url.starts_with(scheme));
+        let call = if needs_password {
             call.env(PASSWORD_VARIABLE, PASSWORD)
         } else {
             call
@@ -181,6 +190,30 @@ impl<'server> Fleet<'server> {
             .run()
             .code(0);
         output.text().trim().to_owned()
+    }
+
+    /// Returns what `dblock alert` newly tells about the fleet's key: `EVENT SEVERITY SUMMARY` for each
+    /// change, without the key.
+    #[track_caller]
+    pub(crate) fn alerts(&self) -> Vec<String> {
+        let output = self
+            .dblock(r#"alert --match $K --command 'cat "$DBLOCK_JSON_FILE"'"#)
+            .code(0);
+        if output.told().is_empty() {
+            return Vec::new();
+        }
+        let message: serde_json::Value = serde_json::from_str(output.told()).expect("JSON");
+        let describe = |change: &serde_json::Value| {
+            let fields =
+                ["event", "severity", "summary"].map(|name| change[name].as_str().expect(name));
+            fields.join(" ").replace(&format!("{}: ", self.key), "")
+        };
+        message["changes"]
+            .as_array()
+            .expect("changes")
+            .iter()
+            .map(describe)
+            .collect()
     }
 
     pub(crate) fn wait_for_waiters(&self, count: usize) {

@@ -104,7 +104,10 @@ fn leftovers_are_awaited_killed_or_left() {
     let actions = machine.step(Event::Timer, at(3100));
     assert_eq!(
         actions,
-        [Action::Say(Note::Killing), Action::Kill(Scope::Group)]
+        [
+            Action::Say(Note::Killing(Sig::Term)),
+            Action::Kill(Scope::Group)
+        ]
     );
     assert_eq!(machine.step(Event::JobGone, at(3110)), [FAILED]);
     let end = machine.step(released(Ok(Released::Released)), at(3111));

@@ -41,7 +41,9 @@ pub(super) fn judge(plan: &Plan, outcome: &Outcome) -> Vec<String> {
             [&outcome.earlier, &outcome.mixed].map(|it| during(&it.messages, &minutes));
         // Where `alert` always meets a run, that version never tells of a recovery.
         let ends_its_stories = stories(alone).is_ok() && !plan.alert_meets_job;
-        if ends_its_stories && mixed.len() > alone.len() {
+        // Nor does it warn of a slow run within its grace before that becomes critical.
+        let warnings = usize::from(incident.mishap == Mishap::Hangs);
+        if ends_its_stories && mixed.len() > alone.len() + warnings {
             broken.push(format!(
                 "{incident:?}: {mixed:?} by both versions, {alone:?} by 0.2.1"
             ));

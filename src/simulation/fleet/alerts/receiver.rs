@@ -74,6 +74,7 @@ fn event_of(notice: &Notice) -> Event {
         Notice::Reminder(_) => Event::Reminder,
         Notice::Recovered { .. } => Event::Recovered,
         Notice::Missed(_) => Event::Missed,
+        Notice::Restarted { .. } => panic!("no line limits its tries"),
         Notice::Suspected { .. } => panic!("there is only one command"),
     }
 }

@@ -12,7 +12,7 @@ const NIGHT: i64 = 1_799_114_400;
 const HOUR: i64 = 3600;
 
 /// The sizes in the picture, in pixels.
-const WIDTH: usize = 720;
+const WIDTH: usize = 1140;
 const MARGIN: usize = 20;
 const LINE_HEIGHT: usize = 20;
 

@@ -1,0 +1,169 @@
+//! `dblock resolve`: a person says that they have dealt with the present trouble of a job.
+
+use anyhow::{Context as _, Error};
+
+use super::failures;
+use super::listing::{RowFilter, did_you_mean, survey};
+use super::session::{Session, required_key};
+use crate::cli::{ResolveArgs, WithPattern};
+use crate::config::{self, ConfigError};
+use crate::exit::{Exit, Status};
+use crate::health::{Overview, Trouble};
+use crate::lock::{Entry, Grant, Holder, Key, Owner, Token, Who};
+use crate::output::sentences::at_host;
+use crate::output::text::moment_in_zone;
+use crate::output::{self, on_key, plain};
+use crate::records::Ledger;
+use crate::schedule;
+use crate::store::{self, StoreError};
+
+pub(super) fn resolve(
+    mut session: Session,
+    args: &WithPattern<ResolveArgs>,
+) -> Result<Exit, Error> {
+    match &args.r#match {
+        Some(pattern) => resolve_all(session, pattern, &args.rest),
+        None => resolve_one(
+            &mut session,
+            required_key(&args.rest.key)?,
+            &args.rest.reason,
+        ),
+    }
+}
+
+fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Result<Exit, Error> {
+    let console = session.console;
+    if !args.yes && !output::can_ask() {
+        let why = "there is no terminal to ask for confirmation: use --yes";
+        return Err(ConfigError::Usage(why.to_owned()).into());
+    }
+    let overview = read(&mut session, &RowFilter::matching(Some(pattern)))?;
+    let mut keys = overview.keys();
+    keys.retain(|key| !Ledger::is_key(key) && can_be_resolved(&overview, key));
+    let (running, keys): (Vec<&Key>, Vec<&Key>) = keys
+        .iter()
+        .partition(|key| running_job(&overview, key).is_some());
+    for key in &running {
+        console.warn(&format_args!(
+            "\"{key}\" is left alone, because its job is running"
+        ));
+    }
+    if keys.is_empty() && running.is_empty() {
+        console.warn(&format_args!(
+            "no key that matches '{pattern}' has anything to resolve"
+        ));
+        return Ok(Status::NotHeld.into());
+    }
+    if !args.yes && !keys.is_empty() && !output::confirm(&question(&overview, &keys))? {
+        console.warn(&"nothing was resolved: not confirmed");
+        return Ok(Status::Usage.into());
+    }
+    let mut is_one_running = !running.is_empty();
+    for (done, key) in keys.iter().enumerate() {
+        // Each is read again, because the question may have stood for a while.
+        let exit = resolve_one(&mut session, key, &args.reason)
+            .with_context(|| format!("only {done} of {} keys are resolved", keys.len()))?;
+        is_one_running |= exit == Status::Busy.into();
+    }
+    Ok(if is_one_running {
+        Status::Busy.into()
+    } else {
+        Exit::SUCCESS
+    })
+}
+
+fn question(overview: &Overview, keys: &[&Key]) -> String {
+    let line = |key: &&Key| match overview.diagnoses.get(*key) {
+        Some(diagnosis) => plain(&format!("  {key}: {}", diagnosis.kind)) + "\n",
+        None => plain(&format!("  {key}: due, and not yet run")) + "\n",
+    };
+    let lines = String::from_iter(keys.iter().map(line));
+    format!(
+        "These jobs will count as dealt with, and not run before they are due again:\n{lines}Resolve them?"
+    )
+}
+
+fn resolve_one(session: &mut Session, key: &Key, reason: &str) -> Result<Exit, Error> {
+    let console = session.console;
+    let filter = RowFilter::of_keys(vec![key.clone()]);
+    let before = read(session, &filter)?;
+    if let Some(run) = running_job(&before, key) {
+        return Ok(refuse_running(session, run));
+    }
+    if !can_be_resolved(&before, key) {
+        let hint = match before.diagnoses.get(key) {
+            Some(_) => format!("; see '{}'", on_key("status", key)),
+            None => did_you_mean(session, key),
+        };
+        console.warn(&format_args!("\"{key}\" has nothing to resolve{hint}"));
+        return Ok(Status::NotHeld.into());
+    }
+
+    let who = config::claimant(&["dblock".into(), "resolve".into()], None);
+    let by = at_host(&who);
+    let rule = |rows: &mut _, now| schedule::resolve(rows, &by, reason, now);
+    let answers = session.ask(|store| store::amend(store, key, rule))?;
+    // The last answer is that of the last attempt, after any concurrent change.
+    if let Some(Err(run)) = answers.last() {
+        return Ok(refuse_running(session, run));
+    }
+    failures::clear_expired(session, key)?;
+
+    let after = read(session, &filter)?;
+    let facts = after.facts(key);
+    let last_run = facts.past.last.as_deref();
+    let no_run = || Grant {
+        key: key.clone(),
+        slot: 0,
+        owner: Owner::generate(),
+        token: Token(0),
+    };
+    let grant = last_run.map_or_else(no_run, |run| run.grant.clone());
+    failures::record_after(session, last_run, Entry::resolution(&grant, who, reason))?;
+
+    let next = facts.schedule.map(|state| {
+        let at = moment_in_zone(state.job.due_at(), state.job.now);
+        format!("; it is due again at {at}")
+    });
+    console.notice(&format_args!(
+        "\"{key}\" is resolved{}",
+        next.unwrap_or_default()
+    ));
+    Ok(Exit::SUCCESS)
+}
+
+/// Reads the keys. Without their history, some would seem to have nothing to resolve.
+fn read(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
+    let overview = survey(session, filter)?;
+    match &overview.gap {
+        Some(gap) => Err(StoreError::Unavailable(format!("cannot read {gap}")).into()),
+        None => Ok(overview),
+    }
+}
+
+fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
+    let facts = overview.facts(key);
+    let kind = overview.diagnoses.get(key).map(|diagnosis| diagnosis.kind);
+    // A mismatch lasts until its cause is gone, but it may hide a due time without a success.
+    kind.is_some_and(|kind| kind != Trouble::Mismatch)
+        || facts
+            .schedule
+            .is_some_and(|state| state.job.has_troubled_due_time(facts.rows))
+}
+
+fn running_job<'a>(overview: &'a Overview, key: &Key) -> Option<&'a Holder> {
+    overview
+        .rows_of(key)
+        .iter()
+        .find(|row| schedule::has_job(row))
+}
+
+fn refuse_running(session: &Session, run: &Holder) -> Exit {
+    let key = &run.grant.key;
+    session.console.warn(&format_args!(
+        "\"{key}\" cannot be resolved while its job is running on {}; see '{}'",
+        Who(run),
+        on_key("status", key)
+    ));
+    Status::Busy.into()
+}

@@ -1,0 +1,40 @@
+//! Tells a receiver, once, that a job with limited tries was started a second time.
+//!
+//! The end comes in the same message. Earlier versions drop what they do not know from the ledger, so
+//! a beginning that was recorded there might never get one.
+
+use super::notice::{KeyUpdate, Notice};
+use crate::health::facts::Facts;
+use crate::health::rules::is_recent;
+use crate::lock::Key;
+use crate::output::sentences;
+
+pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, receiver: &Key) {
+    let Some(schedule) = facts.schedule else {
+        return;
+    };
+    let mut restarts = schedule.job.restarts();
+    restarts.retain(|restart| {
+        restart.is_news_to(receiver) && is_recent(restart.due.taken_as_store_time(), schedule)
+    });
+    let Some(last) = restarts.last() else {
+        return;
+    };
+    update.last_restart = Some(last.due);
+    let sentences = restarts
+        .iter()
+        .map(|restart| sentences::restart(restart, facts.now));
+    let problem = Vec::from_iter(sentences).join("; ");
+    update.notices.push(Notice::Restarted { problem });
+
+    // A receiver has one incident for each key, so the end of another trouble ends this one too.
+    let is_end = |notice: &Notice| matches!(notice, Notice::Recovered { .. });
+    if update.entry.trouble.is_none() && !update.notices.iter().any(is_end) {
+        let is_for_that_due_time = |at| at >= last.due.taken_as_store_time();
+        update.notices.push(Notice::Recovered {
+            resolution: None,
+            from: Notice::RESTARTED.to_owned(),
+            success: facts.success().filter(|run| is_for_that_due_time(run.at)),
+        });
+    }
+}

@@ -1,0 +1,96 @@
+//! What keeps a job from being started twice for one due time, and the times that it has been.
+//! A key has no such record until a line limits its tries, or a run is interrupted.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec::{self, ROW_CHARS, is_default};
+use super::journal::keep_last;
+use super::stamp::Stamp;
+use crate::lock::rules::Rows;
+use crate::lock::{Now, REPEATS_SLOT};
+use crate::system::moment::HostTime;
+
+/// The most entries in [`Repeats::begun`], and in [`Repeats::restarts`].
+const ENTRIES_MAX: usize = 3;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Repeats {
+    /// The last runs with `--at-most-once`, each written before its job begins.
+    #[serde(skip_serializing_if = "is_default")]
+    pub begun: Vec<BegunRun>,
+    /// The token of the last run that had the lock, but never started its job.
+    #[serde(skip_serializing_if = "is_default")]
+    pub unstarted: u64,
+    /// The token of the last run by a person that was interrupted. The journal has it as ended, so
+    /// that it uses up no try.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stopped: u64,
+    /// Whether the line of the last run had `--tries` or `--at-most-once`.
+    #[serde(rename = "limited", skip_serializing_if = "is_default")]
+    pub is_limited: bool,
+    /// In the order of their due times.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restarts: Vec<Restart>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct BegunRun {
+    #[serde(flatten)]
+    pub stamp: Stamp,
+    /// The id of its start, which may repeat its call.
+    pub start: i64,
+    pub host: String,
+}
+
+/// A due time whose job was started again after an interruption.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Restart {
+    pub due: HostTime,
+    /// The host of the interrupted run, and that of the next. An earlier version records neither.
+    pub from: Option<String>,
+    pub to: Option<String>,
+    /// Whether the user has limited the tries, and so wants to hear of it.
+    #[serde(rename = "limited", skip_serializing_if = "is_default")]
+    pub is_limited: bool,
+    /// The checksums of the receivers that have heard of it.
+    #[serde(rename = "told", skip_serializing_if = "is_default")]
+    pub told_to: Vec<u32>,
+}
+
+impl Repeats {
+    /// Reads the record, which counts even without a schedule.
+    pub(crate) fn read(rows: &Rows) -> Self {
+        rows.get(&REPEATS_SLOT)
+            .map(codec::decode_row)
+            .unwrap_or_default()
+    }
+
+    /// Forgets all but the starts under `--at-most-once`, before the job is retired. A host may still
+    /// be waiting for that due time.
+    pub(crate) fn retire(rows: &mut Rows, now: Now) {
+        let begun = Self::read(rows).begun;
+        if begun.is_empty() {
+            rows.remove(&REPEATS_SLOT);
+        } else {
+            Self {
+                begun,
+                ..Self::default()
+            }
+            .write(rows, now);
+        }
+    }
+
+    /// Writes the record unless it is stored already. An empty one keeps its row, because a deletion
+    /// would cost a run another commit.
+    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+        keep_last(&mut self.begun, ENTRIES_MAX);
+        keep_last(&mut self.restarts, ENTRIES_MAX);
+        while codec::encode(&self).chars().count() > ROW_CHARS && !self.restarts.is_empty() {
+            self.restarts.remove(0);
+        }
+        codec::update_beside_schedule(rows, REPEATS_SLOT, &self, now);
+    }
+}

@@ -1,0 +1,49 @@
+//! What `dblock resolve` records for a scheduled job.
+//!
+//! Every version has to see the trouble as over, and the earlier ones know only one way for that: a
+//! success. So the [schedule's row](super::ScheduleRow) looks like one, and this record keeps the
+//! real last success. It counts until the next success replaces that row.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec::{self, ROW_CHARS};
+use super::schedule_row::ScheduleRow;
+use crate::lock::rules::Rows;
+use crate::lock::{Now, RESOLUTION_SLOT};
+use crate::system::moment::{HostTime, StoreTime};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Resolution {
+    /// The user and the host.
+    pub by: String,
+    pub reason: String,
+    pub at: StoreTime,
+    /// The moment from which the next due time counts. The row can only have the time of its writing.
+    pub since: Option<StoreTime>,
+    /// The job's interval in milliseconds, while the row has a shorter one to make up for that.
+    pub interval: Option<u64>,
+    /// The host of the last success, and its end.
+    pub success: Option<(String, StoreTime)>,
+    /// The due time of that success.
+    pub last_due: Option<HostTime>,
+}
+
+impl Resolution {
+    /// Returns the resolution of a job that has had no success since.
+    pub(crate) fn read(schedule: &ScheduleRow, rows: &Rows) -> Option<Self> {
+        schedule
+            .is_resolved()
+            .then(|| codec::read_beside_schedule(rows, RESOLUTION_SLOT))
+    }
+
+    /// Writes the record, with as much of its texts as fits.
+    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+        while codec::encode(&self).chars().count() > ROW_CHARS {
+            if self.reason.pop().or_else(|| self.by.pop()).is_none() {
+                self.success = None;
+            }
+        }
+        codec::update_beside_schedule(rows, RESOLUTION_SLOT, &self, now);
+    }
+}

@@ -1,0 +1,54 @@
+//! What the history has about a run beyond the columns of earlier versions.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec::is_default;
+
+/// The JSON in the column `details`. A further fact needs no further column.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RunDetails {
+    /// The name of the signal that asked dblock to stop the run, whatever status the job then had.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stopped_by: Option<String>,
+    /// The host of the interrupted run whose due time this one has started again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restart_of: Option<String>,
+    /// The options that a command needs to repeat the run, as words.
+    #[serde(skip_serializing_if = "is_default")]
+    pub options: Vec<String>,
+    /// The value of `TZ`, if the run's due time was in a zone that `--every` has no name for.
+    #[serde(skip_serializing_if = "is_default")]
+    pub zone: Option<String>,
+}
+
+impl RunDetails {
+    #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
+    pub(crate) fn from_json(json: &str) -> Self {
+        super::codec::decode(json)
+    }
+
+    /// Returns `None` if there is nothing to store.
+    #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
+    pub(crate) fn to_json(&self) -> Option<String> {
+        (!is_default(self)).then(|| super::codec::encode(self))
+    }
+}
+
+#[cfg(all(test, feature = "sqlite"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_format_stays() {
+        let text = r#"{"stopped_by":"SIGTERM","restart_of":"web-1","options":["--ttl","2m"],"zone":"EST5"}"#;
+        let details = RunDetails {
+            stopped_by: Some("SIGTERM".into()),
+            restart_of: Some("web-1".into()),
+            options: vec!["--ttl".into(), "2m".into()],
+            zone: Some("EST5".into()),
+        };
+        assert_eq!(RunDetails::from_json(text), details);
+        assert_eq!(details.to_json().as_deref(), Some(text));
+    }
+}
