@@ -137,7 +137,7 @@ pub fn obtain(
         outwaits_settling: wanted.patience == acquire::WaitLimit::None,
         contact: wanted.contact,
     };
-    let answer = obtain_from_store(wanted, &mut keeper.0, &mut Observer(around))?;
+    let answer = obtain_from_store(wanted, &mut keeper.0, &mut AsObserver(around))?;
     Ok(answer.map_err(|refusal| match refusal {
         acquire::Refusal::Busy(rows) => Refusal::Busy(rows),
         acquire::Refusal::Skipped(reason, rows) => Refusal::Excused(reason, rows),
@@ -182,9 +182,9 @@ impl Surroundings for Option<&CancelHandle> {
 }
 
 /// Shows the events of an attempt to a program's [`Surroundings`].
-struct Observer<'a, S>(&'a mut S);
+struct AsObserver<'a, S>(&'a mut S);
 
-impl<S: Surroundings> AcquireObserver for Observer<'_, S> {
+impl<S: Surroundings> AcquireObserver for AsObserver<'_, S> {
     fn bell(&self) -> Option<BorrowedFd<'_>> {
         self.0.bell()
     }

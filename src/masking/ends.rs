@@ -10,16 +10,16 @@ const DEPTH_MAX: u8 = 50;
 const CLOSERS: [u8; 5] = *b"'`\")}";
 
 /// For each offset of a script and each of the [`CLOSERS`], where a part ends that goes on there.
-pub(super) struct Ends(Vec<[Option<End>; CLOSERS.len()]>);
+pub(super) struct ClosingMarks(Vec<[Option<ClosingMark>; CLOSERS.len()]>);
 
 #[derive(Clone, Copy)]
-struct End {
+struct ClosingMark {
     at: u32,
     /// How deeply the parts before it are nested, counting its own.
     depth: u8,
 }
 
-impl Ends {
+impl ClosingMarks {
     pub(super) fn of(script: &str) -> Self {
         let script = script.as_bytes();
         let mut ends = Self(vec![[None; CLOSERS.len()]; script.len()]);
@@ -39,16 +39,16 @@ impl Ends {
         Some(self.get(closer, start)?.at as usize)
     }
 
-    fn get(&self, closer: u8, start: usize) -> Option<End> {
+    fn get(&self, closer: u8, start: usize) -> Option<ClosingMark> {
         let column = CLOSERS.iter().position(|&it| it == closer)?;
         self.0.get(start)?[column]
     }
 
     /// Returns the end for an offset, given those for all later ones.
-    fn work_out(&self, closer: u8, script: &[u8], at: usize) -> Option<End> {
+    fn work_out(&self, closer: u8, script: &[u8], at: usize) -> Option<ClosingMark> {
         if script[at] == closer {
             let at = u32::try_from(at).ok()?;
-            return Some(End { at, depth: 1 });
+            return Some(ClosingMark { at, depth: 1 });
         }
         // The order of the arms matters: within single quotes nothing is special, within backticks
         // only a backslash, and within double quotes also a substitution.
@@ -66,6 +66,6 @@ impl Ends {
         };
         let end = self.get(closer, inner.at as usize + 1)?;
         let depth = end.depth.max(inner.depth + 1);
-        (depth <= DEPTH_MAX).then_some(End { depth, ..end })
+        (depth <= DEPTH_MAX).then_some(ClosingMark { depth, ..end })
     }
 }

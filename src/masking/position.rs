@@ -15,7 +15,7 @@ const FILE_TOOLS: &str = "basename bzip2 cat chattr chgrp chmod chown cmp cp cpi
 const RESERVED: &str = "! { do elif else if then until while";
 
 /// A program that starts the command which follows its own arguments.
-struct Launcher {
+struct LauncherSyntax {
     names: &'static str,
     /// The letters of its short options that take a value.
     letters: &'static str,
@@ -23,15 +23,15 @@ struct Launcher {
     operands: u8,
 }
 
-const fn launcher(names: &'static str, letters: &'static str, operands: u8) -> Launcher {
-    Launcher {
+const fn launcher(names: &'static str, letters: &'static str, operands: u8) -> LauncherSyntax {
+    LauncherSyntax {
         names,
         letters,
         operands,
     }
 }
 
-static LAUNCHERS: [Launcher; 12] = [
+static LAUNCHERS: [LauncherSyntax; 12] = [
     launcher("busybox chronic command cronic nohup run-one setsid", "", 0),
     launcher("chroot chrt taskset", "", 1),
     launcher("doas runuser sudo", "CDRTUghprtu", 0),
@@ -47,7 +47,7 @@ static LAUNCHERS: [Launcher; 12] = [
 ];
 
 /// The `exec` of Docker, whose operand is the container.
-static IN_CONTAINER: Launcher = launcher("", "euw", 1);
+static IN_CONTAINER: LauncherSyntax = launcher("", "euw", 1);
 
 /// The long options of launchers that take no value. After any other, the program is unclear.
 const LONG_SWITCHES: &str = "-- --foreground --interactive --no-run-if-empty --non-interactive \
@@ -55,15 +55,15 @@ const LONG_SWITCHES: &str = "-- --foreground --interactive --no-run-if-empty --n
 
 /// What the next word of a command is.
 #[derive(Clone, Copy, Default)]
-enum Place {
+enum Spot {
     #[default]
     Program,
     /// After a time field of a crontab: another field, a user or the program.
     AfterTime,
     /// An argument of a launcher that has this many operands left, or else the program.
-    InLauncher(&'static Launcher, u8),
+    InLauncher(&'static LauncherSyntax, u8),
     /// The value of an option of that launcher.
-    LauncherValue(&'static Launcher, u8),
+    LauncherValue(&'static LauncherSyntax, u8),
     /// A subcommand of Docker.
     InDocker,
     /// An argument of a program that starts what follows its `--`.
@@ -76,7 +76,7 @@ enum Place {
 /// How far a command has been read.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Position {
-    place: Place,
+    spot: Spot,
     /// Whether the words are those of an `-exec` of find(1).
     is_in_exec: bool,
 }
@@ -85,7 +85,7 @@ impl Position {
     /// Returns a position from which nothing follows about the next words.
     pub(super) fn unclear() -> Self {
         Self {
-            place: Place::Unclear,
+            spot: Spot::Unclear,
             is_in_exec: false,
         }
     }
@@ -93,14 +93,14 @@ impl Position {
     /// Returns whether the next word may be in the place of the program.
     pub(super) fn expects_program(self) -> bool {
         matches!(
-            self.place,
-            Place::Program | Place::AfterTime | Place::InLauncher(_, 0)
+            self.spot,
+            Spot::Program | Spot::AfterTime | Spot::InLauncher(_, 0)
         )
     }
 
     /// Returns whether the next word is an argument of a program that takes no password.
     pub(super) fn is_in_file_tool(self) -> bool {
-        matches!(self.place, Place::InFind | Place::InFileTool)
+        matches!(self.spot, Spot::InFind | Spot::InFileTool)
     }
 
     /// Notes the brackets and redirections that a script has before the next word.
@@ -117,23 +117,22 @@ impl Position {
         let ends_exec = matches!((previous, word), (_, ";" | "\\;") | ("{}", "+"));
         if self.is_in_exec && ends_exec {
             self.is_in_exec = false;
-            self.place = Place::InFind;
+            self.spot = Spot::InFind;
         } else if matches!(word, ";" | "|" | "||" | "&" | "&&") {
             // The shell behind ssh(1) takes such an argument for an operator.
             *self = Self::default();
         } else if may_begin_command(word) {
-            self.place = Place::Unclear;
-        } else if matches!(self.place, Place::InFind) && is_among("-exec -execdir -ok -okdir", word)
-        {
+            self.spot = Spot::Unclear;
+        } else if matches!(self.spot, Spot::InFind) && is_among("-exec -execdir -ok -okdir", word) {
             self.is_in_exec = true;
-            self.place = Place::Program;
+            self.spot = Spot::Program;
         } else {
-            self.place = self.place.after(word, previous);
+            self.spot = self.spot.after(word, previous);
         }
     }
 }
 
-impl Place {
+impl Spot {
     fn after(self, word: &str, previous: &str) -> Self {
         match self {
             Self::Program | Self::AfterTime if is_time_field(word) => Self::AfterTime,
@@ -141,7 +140,7 @@ impl Place {
             // This is also the name of a user.
             Self::AfterTime if word == "rsync" => Self::Unclear,
             Self::Program | Self::AfterTime => Self::after_program(word),
-            Self::InLauncher(launcher, operands) => launcher.place_after(word, operands),
+            Self::InLauncher(launcher, operands) => launcher.spot_after(word, operands),
             Self::LauncherValue(launcher, operands) => Self::InLauncher(launcher, operands),
             Self::InDocker if word == "exec" => Self::InLauncher(&IN_CONTAINER, 1),
             Self::InDocker if is_among("compose container", word) => Self::InDocker,
@@ -173,26 +172,26 @@ impl Place {
     }
 }
 
-impl Launcher {
-    fn place_after(&'static self, word: &str, operands: u8) -> Place {
-        let goes_on = Place::InLauncher(self, operands);
+impl LauncherSyntax {
+    fn spot_after(&'static self, word: &str, operands: u8) -> Spot {
+        let goes_on = Spot::InLauncher(self, operands);
         if word.starts_with("--") {
             return match word {
-                "--user" => Place::LauncherValue(self, operands),
+                "--user" => Spot::LauncherValue(self, operands),
                 _ if word.contains('=') || is_among(LONG_SWITCHES, word) => goes_on,
-                _ => Place::Unclear,
+                _ => Spot::Unclear,
             };
         }
         if let Some(letters) = word.strip_prefix('-') {
             // The first letter that takes a value takes the rest of the word, if there is one.
             return match letters.split_once(|letter| self.letters.contains(letter)) {
-                Some((_, "")) => Place::LauncherValue(self, operands),
+                Some((_, "")) => Spot::LauncherValue(self, operands),
                 _ => goes_on,
             };
         }
         match operands.checked_sub(1) {
-            Some(left) => Place::InLauncher(self, left),
-            None => Place::after_program(word),
+            Some(left) => Spot::InLauncher(self, left),
+            None => Spot::after_program(word),
         }
     }
 }

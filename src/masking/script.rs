@@ -7,7 +7,7 @@ use std::cell::OnceCell;
 use std::mem;
 use std::ops::Range;
 
-use super::ends::Ends;
+use super::ends::ClosingMarks;
 
 /// A script and its parts. All offsets count bytes in its text, and all lists are in order.
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub(super) struct ParsedScript {
     expansions: Vec<usize>,
     quotations: Vec<Range<usize>>,
     /// Most scripts have nothing that needs them.
-    ends: OnceCell<Ends>,
+    ends: OnceCell<ClosingMarks>,
 }
 
 /// A word of a script.
@@ -173,7 +173,9 @@ impl ParsedScript {
     }
 
     fn find_end(&self, closer: u8, text: &str, start: usize) -> Option<usize> {
-        self.ends.get_or_init(|| Ends::of(text)).find(closer, start)
+        self.ends
+            .get_or_init(|| ClosingMarks::of(text))
+            .find(closer, start)
     }
 }
 
