@@ -404,8 +404,9 @@ fn a_service_on_one_host_at_a_time() {
             .replace("/opt/", "")
     };
     let host = Host::new(&[]);
-    let script =
-        "trap 'echo reloaded' HUP; trap 'exit 0' TERM; echo $$; while :; do sleep 600 & wait; done";
+    // A shell could miss the signal while it starts a child.
+    let script = r#"exec perl -e '$| = 1; $SIG{HUP} = sub { print "reloaded\n" };
+        $SIG{TERM} = sub { exit 0 }; print "$$\n"; sleep 1 while 1'"#;
     host.program("worker", script);
     let in_this_test = |command: &str| {
         let pid_file = host.store.file("worker.pid").display().to_string();

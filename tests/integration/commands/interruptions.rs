@@ -34,7 +34,8 @@ const MANUAL: &str = include_str!("../../../docs/jobs.md");
 const ENDLESS: &str = "echo $$; exec sleep 600";
 
 fn running(fleet: &Fleet, options: &str, job: &str) -> Running {
-    let mut run = fleet.cron(options, job);
+    // A program that is killed while it loads libfaketime leaves the false clock locked.
+    let mut run = fleet.cron(options, &format!("unset LD_PRELOAD; {job}"));
     run.job();
     run
 }
