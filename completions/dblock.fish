@@ -349,6 +349,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l qui
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l wait -d 'Then wait until no job holds the keys any more; after D, exit with 75, and the block stays' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to anyone who requests the key' -r

@@ -85,7 +85,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Busy,
         75,
-        "busy: the job was not started, because the key is held or blocked, --at-least, --lock-delay or --once-per keeps it closed after an earlier run, or --tries, --at-most-once or --wait allows no further run (--busy-exit changes this status); --once: not done yet; resolve: the job is running",
+        "busy: the job was not started, because the key is held or blocked, --at-least, --lock-delay or --once-per keeps it closed after an earlier run, or --tries, --at-most-once or --wait allows no further run (--busy-exit changes this status); --once: not done yet; resolve: the job is running; block --wait: a job still holds a key",
     ),
     row(
         Status::Lost,

@@ -3,7 +3,7 @@
 use clap::{Args as _, CommandFactory, Parser, Subcommand};
 
 use super::{
-    AcquireOptions, AlertArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
+    AcquireOptions, AlertArgs, BlockOptions, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
     CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, InitOptions, KeyOnlyArgs,
     MetricsArgs, ReleaseArgs, RenewArgs, ResolveArgs, RetireArgs, RunOptions, StatusArgs,
     StoreArgs, WithPattern,
@@ -80,7 +80,7 @@ pub(crate) enum Invocation {
     /// reason, until 'dblock unblock' or the end of --for. Run it again to change
     /// the reason or the duration. A block with --for is planned maintenance, for which
     /// 'dblock alert' pages nobody.
-    Block(WithPattern<BlockArgs>),
+    Block(WithPattern<BlockOptions>),
     /// Resume granting a blocked key
     Unblock(WithPattern<KeyOnlyArgs>),
     /// Stop expecting runs of a job
@@ -93,8 +93,8 @@ pub(crate) enum Invocation {
     /// Delete expired leases and old history
     ///
     /// Deletes and lists the leases of holders that never came back. Also deletes
-    /// obsolete records of --at-least and --once-per, history older than --keep, and
-    /// the records of alert recipients that are no longer used. It is safe to run at any time, on any number of hosts at once.
+    /// obsolete records of --at-least and --once-per, and history older than --keep.
+    /// It is safe to run at any time, on any number of hosts at once.
     Gc(GcArgs),
     /// Create the tables, or check existing ones
     ///
@@ -145,7 +145,7 @@ impl Invocation {
             Self::History(args) => Some(&args.store),
             Self::Metrics(args) => Some(&args.store),
             Self::ForceRelease(args) => Some(&args.store),
-            Self::Block(args) => Some(&args.rest.store),
+            Self::Block(args) => Some(&args.rest.block.store),
             Self::Unblock(args) => Some(&args.rest.store),
             Self::Resolve(args) => Some(&args.rest.store),
             Self::Retire(args) => Some(&args.store),
@@ -171,7 +171,7 @@ impl Invocation {
             Self::Release(args) => args.lease.key.get(),
             Self::Check(args) => args.key(),
             Self::ForceRelease(args) => args.key(),
-            Self::Block(args) => args.rest.key.get(),
+            Self::Block(args) => args.rest.block.key.get(),
             Self::Unblock(args) => args.rest.key.get(),
             Self::Resolve(args) => args.rest.key.get(),
             Self::Retire(args) => args.key.get(),

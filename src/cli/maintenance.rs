@@ -6,7 +6,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
 use super::StoreArgs;
-use super::values::{key, ttl, up_to_a_year};
+use super::values::{key, ttl, up_to_a_month, up_to_a_year};
 use crate::durations::retention;
 use crate::lock::{Key, Owner, Ttl};
 
@@ -60,6 +60,15 @@ pub struct BlockArgs {
     pub reason: Option<String>,
     #[command(flatten)]
     pub store: StoreArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BlockOptions {
+    /// Then wait until no job holds the keys any more; after D, exit with 75, and the block stays
+    #[arg(long, value_name = "D", value_parser = up_to_a_month, display_order = 4)]
+    pub wait: Option<Duration>,
+    #[command(flatten)]
+    pub block: BlockArgs,
 }
 
 // The arguments of a command that takes a pattern in place of its key. A doc comment would replace

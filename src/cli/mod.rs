@@ -45,7 +45,7 @@ pub use maintenance::{
     BlockArgs, CompletionsArgs, ConfigArgs, ConfigCommand, ConfigShowArgs, DoctorArgs,
     ForceReleaseArgs, GcArgs, KeyArgs, KeyOnlyArgs, RetireArgs,
 };
-pub(crate) use maintenance::{InitOptions, ResolveArgs, WithPattern};
+pub(crate) use maintenance::{BlockOptions, InitOptions, ResolveArgs, WithPattern};
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
 pub use run::LeftoversArg;
 pub(crate) use run::{RunOptions, Trigger};

@@ -4,32 +4,33 @@
 //! ledger's lock, delivers a batch of changes, and only then records that batch. So a host that dies
 //! or fails in between causes a second message at worst, and never the loss of one.
 
+mod files;
 mod ledger_lock;
-mod outage;
+mod ledgers;
 mod receiver;
 
 use std::time::Duration;
 
 use anyhow::Error;
 
+use self::files::{MemoryFile, OutageMark};
 use self::ledger_lock::LedgerLock;
-use self::outage::OutageMark;
+use self::ledgers::StoredLedger;
 use self::receiver::{Receiver, Undelivered};
-use super::ledgers::{self, StoredLedger};
-use super::listing::{RowFilter, read_runs, survey_with_output};
+use super::listing::{FormerKeys, RowFilter, keys_in_use, read_runs, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
-use crate::health::{KeyUpdate, Overview, updates_for};
+use crate::health::{HostMemory, KeyUpdate, Overview, updates_for};
 use crate::lock::{Holder, Key, State};
-use crate::output::{self, Console};
+use crate::output;
 use crate::records::Ledger;
 use crate::schedule;
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
-use crate::system::moment::HostTime;
-use crate::views::alert::Message;
+use crate::system::moment::{HostTime, StoreTime};
+use crate::views::alert::{Message, Return};
 
 const RETRY: Duration = Duration::from_secs(2);
 
@@ -49,7 +50,10 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
     };
     let receiver = Receiver::new(args, Some(settings))?;
     let outage = OutageMark::of(&receiver, Some(&*settings.endpoint), &sources);
+    let memory_file = MemoryFile::of(&receiver, &*settings.endpoint);
     let mut alert = Alert {
+        memory: memory_file.read(),
+        memory_file,
         filter: RowFilter::matching(args.r#match.as_deref()),
         away_since: outage.since(),
         started: clock::now(),
@@ -59,6 +63,7 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         session,
     };
     let result = alert.report_or_wait_for_store();
+    alert.memory_file.write(&alert.memory);
     if let Err(error) = &result
         && let Some(why) = error.downcast_ref::<Undelivered>()
     {
@@ -79,27 +84,11 @@ fn report_broken_settings(
         return Ok(());
     }
     let outage = OutageMark::of(&receiver, None, &session.sources);
-    let why = error.to_string();
-    report_outage(
-        &receiver,
-        &outage,
-        clock::host_time(),
-        &why,
-        session.console,
-    )
-}
-
-/// Tells of an outage, unless an earlier start has done so.
-fn report_outage(
-    receiver: &Receiver,
-    outage: &OutageMark,
-    since: HostTime,
-    why: &str,
-    console: Console,
-) -> Result<(), Error> {
     if outage.since().is_none() {
-        receiver.deliver(&Message::store_down(&receiver.host, since, why), || {})?;
-        outage.set(since, console);
+        let since = clock::host_time();
+        let message = Message::store_down(&receiver.host, since, &error.to_string(), None);
+        receiver.deliver(&message, || {})?;
+        outage.set(since, session.console);
     }
     Ok(())
 }
@@ -108,6 +97,8 @@ struct Alert {
     session: Session,
     receiver: Receiver,
     filter: RowFilter,
+    memory: HostMemory,
+    memory_file: MemoryFile,
     outage: OutageMark,
     /// The beginning of an outage that the receiver has been told of.
     away_since: Option<HostTime>,
@@ -125,28 +116,46 @@ enum Round {
 
 impl Alert {
     fn report_or_wait_for_store(&mut self) -> Result<Exit, Error> {
-        let console = self.session.console;
         let mut first_failure = None;
-        let (since, error) = loop {
+        loop {
             let error = match self.report() {
                 Ok(Round::Finished(exit)) => return Ok(exit),
                 Ok(Round::Outdated) => continue,
                 Err(error) => error.downcast::<StoreError>()?,
             };
-            if self.away_since.is_some() {
-                console.info(&format_args!("the store is still down: {error}"));
+            let (began, since) = *first_failure.get_or_insert((clock::now(), clock::host_time()));
+            let may_pass = error.is_outage() && clock::now() - began < TOLERATED_OUTAGE;
+            if self.away_since.is_some() || !may_pass {
+                self.report_outage(self.away_since.unwrap_or(since), &error)?;
                 return Ok(Exit::SUCCESS);
             }
-            let (began, since) = *first_failure.get_or_insert((clock::now(), clock::host_time()));
-            let is_retryable = error.is_retryable() || matches!(error, StoreError::ReadOnly(_));
-            if !is_retryable || clock::now() - began >= TOLERATED_OUTAGE {
-                break (since, error);
-            }
             clock::pause(RETRY);
-        };
+        }
+    }
+
+    /// Tells of an outage when it begins, and again if it outlasts the maintenance that has excused it.
+    fn report_outage(&mut self, since: HostTime, error: &StoreError) -> Result<(), Error> {
+        let console = self.session.console;
+        let maintenance_end = self.memory.maintenance_end;
+        let is_planned = maintenance_end.is_some_and(|end| clock::host_time() < end);
+        let has_outlasted_plan = self.memory.is_outage_planned && !is_planned;
+        if self.away_since.is_some() && !has_outlasted_plan {
+            console.info(&format_args!("the store is still down: {error}"));
+            return Ok(());
+        }
         let why = error.to_string();
-        report_outage(&self.receiver, &self.outage, since, &why, console)?;
-        Ok(Exit::SUCCESS)
+        let message = if is_planned || (has_outlasted_plan && self.away_since.is_some()) {
+            Message::store_down(&self.receiver.host, since, &why, maintenance_end)
+        } else {
+            Message::store_down(&self.receiver.host, since, &why, None)
+        };
+        self.receiver.deliver(&message, || {})?;
+        // Without its memory, the next start would never raise the alarm. So it gets no mark either.
+        self.memory.is_outage_planned = is_planned;
+        if self.memory_file.write(&self.memory) || !is_planned {
+            self.outage.set(since, console);
+        }
+        Ok(())
     }
 
     /// Reports what has changed, if anything has.
@@ -154,10 +163,15 @@ impl Alert {
         let key = self.receiver.key.clone();
         let stored = ledgers::read(&mut self.session, &key)?;
         let known = stored.ledger.entries();
-        let updates = updates_for(&key, &known, &self.survey(known.keys())?, stored.now);
+        let now = stored.now;
+        let overview = self.survey(known.keys(), now)?;
+        self.memory.maintenance_end = self.announced_end(&overview)?;
+        self.memory.observe(&overview, &known, self.away_since, now);
+        let updates = updates_for(&key, &known, &overview, &self.memory, now);
         // If a host has died with the lock, it is taken over, or its lease would stay in `status`.
         if updates.is_empty() && stored.outdated.is_empty() && self.session.rows(&key)?.is_empty() {
             self.deliver(&[], || {})?;
+            self.memory.last_report = Some(now);
             return Ok(Round::Finished(Exit::SUCCESS));
         }
 
@@ -170,14 +184,21 @@ impl Alert {
             Err(holders) => Ok(Round::Finished(self.give_up(&updates, &holders))),
             Ok(_) if is_overtaken || current.ledger != stored.ledger => Ok(Round::Outdated),
             Ok(lock) => {
-                self.tell(&updates, current, lock)?;
+                if self.tell(&updates, current, lock)? {
+                    self.memory.last_report = Some(now);
+                }
                 Ok(Round::Finished(Exit::SUCCESS))
             }
         }
     }
 
     /// Reads the keys that may be in trouble, and those that the receiver knows of.
-    fn survey<'a>(&mut self, known: impl Iterator<Item = &'a Key>) -> Result<Overview, Error> {
+    fn survey<'a>(
+        &mut self,
+        known: impl Iterator<Item = &'a Key>,
+        now: StoreTime,
+    ) -> Result<Overview, Error> {
+        self.filter.former_keys = FormerKeys::FailedWithin(self.memory.unreported_time(now));
         let mut overview = survey_with_output(&mut self.session, &self.filter)?;
         if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
@@ -189,6 +210,20 @@ impl Alert {
             read_runs(&mut self.session, &unread, &mut overview)?;
         }
         Ok(overview)
+    }
+
+    /// Returns when the first block ends, if all jobs that this line watches are blocked.
+    fn announced_end(&mut self, overview: &Overview) -> Result<Option<HostTime>, Error> {
+        let Some(end) = overview.end_of_general_block() else {
+            return Ok(None);
+        };
+        // A job without a schedule is not in the overview while it is well.
+        let mut in_use = keys_in_use(&mut self.session)?;
+        in_use.retain(|key| self.filter.shows_key(key));
+        Ok(in_use
+            .iter()
+            .all(|key| overview.is_blocked(key))
+            .then_some(end))
     }
 
     /// Returns whether another host has told the receiver about one of these keys since `before`.
@@ -239,13 +274,13 @@ impl Alert {
     }
 
     /// Delivers and records one batch after another. If the store fails in between, the receiver
-    /// still gets the rest.
+    /// still gets the rest. Returns whether all were recorded.
     fn tell(
         &mut self,
         updates: &[KeyUpdate],
         mut stored: StoredLedger,
         mut lock: LedgerLock,
-    ) -> Result<(), Error> {
+    ) -> Result<bool, Error> {
         let mut is_recording = true;
         let has_outage_to_end = self.away_since.is_some();
         for batch in self.receiver.batches(updates, has_outage_to_end.into()) {
@@ -264,18 +299,23 @@ impl Alert {
                 }
             }
         }
-        Ok(())
+        Ok(is_recording)
     }
 
     /// Returns whether there was anything to deliver.
     fn deliver(&mut self, batch: &[KeyUpdate], meanwhile: impl FnMut()) -> Result<bool, Error> {
-        let Some(message) = Message::of(&self.receiver.host, batch, self.away_since) else {
+        let store_is_back = self.away_since.map(|away_since| Return {
+            away_since,
+            jobs: self.memory.jobs_of_outage(),
+        });
+        let Some(message) = Message::of(&self.receiver.host, batch, store_is_back) else {
             self.session.console.info(&"nothing has changed");
             return Ok(false);
         };
         self.receiver.deliver(&message, meanwhile)?;
         if self.away_since.take().is_some() {
             self.outage.clear();
+            self.memory.is_outage_planned = false;
         }
         Ok(true)
     }

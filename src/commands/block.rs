@@ -1,28 +1,30 @@
 //! `dblock block` and `unblock`: stop and resume the grants of a key, or of all that match a pattern.
 
+mod put_off;
+mod wait;
+
 use std::time::Duration;
 
 use anyhow::{Context as _, Error};
 
 use super::listing::{FormerKeys, RowFilter, did_you_mean, each_row, is_unknown, similar, survey};
+use super::operator_entries;
 use super::session::{Session, required_key};
-use crate::cli::{BlockArgs, KeyOnlyArgs, WithPattern};
+use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
 use crate::exit::{Exit, Status};
-use crate::lock::{Claimant, Holder, Key, Kind, State};
+use crate::lock::{Claimant, Entry, Holder, Key, Kind, State};
+use crate::output::text::some_of;
 use crate::output::{self, Console, on_key};
 use crate::records::Ledger;
 use crate::schedule;
 use crate::store::StoreError;
 
-/// How many keys a message names.
-const NAMED: usize = 10;
-
-pub(super) fn block(mut session: Session, args: &WithPattern<BlockArgs>) -> Result<Exit, Error> {
+pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> Result<Exit, Error> {
     if let Some(pattern) = &args.r#match {
         return block_all(session, pattern, &args.rest);
     }
-    let args = &args.rest;
+    let (args, wait) = (&args.rest.block, args.rest.wait);
     let key = required_key(&args.key)?;
     let console = session.console;
     let claimant = config::claimant(&[], args.reason.clone());
@@ -35,7 +37,11 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockArgs>) -> Resu
     console.notice(&format_args!(
         "\"{key}\" is blocked until {until}{others}{doubt}"
     ));
-    Ok(Exit::SUCCESS)
+    put_off::report(&mut session, &[key], args.length);
+    match wait {
+        Some(limit) => wait::until_free(&mut session, &[key], limit),
+        None => Ok(Exit::SUCCESS),
+    }
 }
 
 pub(super) fn unblock(
@@ -60,7 +66,8 @@ pub(super) fn unblock(
 
 /// Blocks all known keys that match. A block that lasts longer stays, because somebody has stopped
 /// that job for a reason of their own.
-fn block_all(mut session: Session, pattern: &str, args: &BlockArgs) -> Result<Exit, Error> {
+fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Result<Exit, Error> {
+    let args = &options.block;
     let console = session.console;
     let mut filter = RowFilter::matching(Some(pattern));
     filter.former_keys = FormerKeys::All;
@@ -108,7 +115,11 @@ fn block_all(mut session: Session, pattern: &str, args: &BlockArgs) -> Result<Ex
             "cannot tell which of these keys are still held: {error}"
         ));
     }
-    Ok(Exit::SUCCESS)
+    put_off::report(&mut session, &blocked, args.length);
+    match options.wait {
+        Some(limit) => wait::until_free(&mut session, &Vec::from_iter(keys), limit),
+        None => Ok(Exit::SUCCESS),
+    }
 }
 
 fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
@@ -138,7 +149,11 @@ fn block_key(
     claimant: &Claimant,
 ) -> Result<(), Error> {
     session.ask(|store| store.block(key, length, claimant))?;
-    note_block(session, key);
+    let what = match length {
+        Some(length) => format!("blocked for {}", output::rough(length)),
+        None => "blocked".to_owned(),
+    };
+    record_change(session, key, claimant, &what);
     Ok(())
 }
 
@@ -147,16 +162,21 @@ fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
     // An earlier attempt whose outcome is unknown may have removed the block.
     let was_blocked = session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
     if was_blocked {
-        note_block(session, key);
+        record_change(session, key, &config::claimant(&[], None), "unblocked");
     }
     Ok(was_blocked)
 }
 
-/// If this fails, the next start of the job makes up for it.
-fn note_block(session: &mut Session, key: &Key) {
+/// Tells the job's records and the history. Neither may fail a block that stands, and the next start
+/// of the job makes up for the former.
+fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session
         .ask(|store| store.amend(key, &schedule::note_block))
         .ok();
+    operator_entries::record_next(session, key, |grant| {
+        Entry::of_block(grant, by.clone(), what)
+    })
+    .ok();
 }
 
 /// Prints a line with the keys that are in some state, if there are any.
@@ -166,11 +186,7 @@ fn report(console: Console, state: &str, keys: &[impl ToString]) {
         1 => "1 key is".to_owned(),
         count => format!("{count} keys are"),
     };
-    let mut names = Vec::from_iter(keys.iter().take(NAMED).map(ToString::to_string));
-    if keys.len() > NAMED {
-        names.push(format!("and {} more", keys.len() - NAMED));
-    }
-    console.notice(&format_args!("{count} {state}: {}", names.join(", ")));
+    console.notice(&format_args!("{count} {state}: {}", some_of(keys)));
 }
 
 /// Points out a key that no job is known to use, which may be misspelled.

@@ -31,7 +31,8 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
         .map_err(|error| ConfigError::Config(format!("cannot write {}: {error}", path.display())))
 }
 
-fn exchange(path: &Path, text: &str) -> io::Result<()> {
+/// Puts a new file in the place of whatever has its name.
+pub(super) fn exchange(path: &Path, text: &str) -> io::Result<()> {
     let mut beside = path.as_os_str().to_owned();
     beside.push(format!(".{}.tmp", std::process::id()));
     // Never open an existing file: in a shared directory it may be another user's link.

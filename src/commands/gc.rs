@@ -1,10 +1,9 @@
-//! `dblock gc`: deletes expired leases, old history, and the ledgers of unused receivers.
+//! `dblock gc`: deletes expired leases and old history.
 
 use std::time::Duration;
 
 use anyhow::Error;
 
-use super::ledgers;
 use super::session::Session;
 use crate::cli::GcArgs;
 use crate::config::HistoryKeep;
@@ -49,11 +48,6 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
             break;
         }
         clock::pause(PAUSE);
-    }
-    let receivers = ledgers::remove_unused(&mut session, keep)?;
-    if receivers > 0 {
-        let line = format!("deleted the records of unused recipients of alerts: {receivers}");
-        session.console.info(&line);
     }
     session.console.info(&format_args!(
         "deleted {closed} other lock rows, {waiters} waiter rows and {entries} history entries"

@@ -23,6 +23,8 @@ pub(super) struct Refused {
     pub exit: Exit,
     pub reason: Option<String>,
     pub holder: Option<Box<Holder>>,
+    /// Whether cron has lately mailed the same from this host.
+    pub is_repeated: bool,
     /// Follows the reason in the message, but not in the report.
     advice: String,
 }
@@ -34,7 +36,7 @@ pub(super) enum RefusalKind {
     /// Served, but not provably the same job for the same due time.
     Dropped,
     /// Busy, but not worth an email from cron: an earlier run is still going, or another start has
-    /// reported the block.
+    /// reported the block or the run that hangs.
     Excused,
     OutOfTries {
         /// Whether this is the start that tells cron. The others are silent there.
@@ -61,6 +63,7 @@ impl Refused {
             exit: exit.into(),
             reason: Some(reason),
             holder: None,
+            is_repeated: false,
             advice: String::new(),
         }
     }
@@ -187,7 +190,7 @@ impl Refused {
         }
         let mut refused = Self::of(refusal, claim);
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
-        if remarks.is_block_reported && matches!(refused.kind, RefusalKind::Busy) {
+        if remarks.is_obstacle_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;
             refused.advice = String::new();
             return refused;
@@ -205,11 +208,17 @@ impl Refused {
         refused
     }
 
+    /// Adds a remark between the reason and the advice.
+    pub(super) fn add_remark(&mut self, remark: &str) {
+        self.advice.insert_str(0, &format!("; {remark}"));
+    }
+
     /// Prints the message, and returns the exit status.
     pub(super) fn print(&self, console: Console) -> Exit {
         if let Some(reason) = &self.reason {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
+                _ if self.is_repeated => console.waiting(&line),
                 RefusalKind::Busy
                 | RefusalKind::Overtaken
                 | RefusalKind::OutOfTries { is_reported: true } => console.notice(&line),

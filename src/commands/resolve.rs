@@ -2,14 +2,14 @@
 
 use anyhow::{Context as _, Error};
 
-use super::failures;
 use super::listing::{RowFilter, did_you_mean, survey};
+use super::operator_entries;
 use super::session::{Session, required_key};
 use crate::cli::{ResolveArgs, WithPattern};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
 use crate::health::{Overview, Trouble};
-use crate::lock::{Entry, Grant, Holder, Key, Owner, Token, Who};
+use crate::lock::{Entry, Holder, Key, Who};
 use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
 use crate::output::{self, on_key, plain};
@@ -107,20 +107,11 @@ fn resolve_one(session: &mut Session, key: &Key, reason: &str) -> Result<Exit, E
     if let Some(Err(run)) = answers.last() {
         return Ok(refuse_running(session, run));
     }
-    failures::clear_expired(session, key)?;
+    operator_entries::clear_expired(session, key)?;
+    operator_entries::record_next(session, key, |grant| Entry::resolution(grant, who, reason))?;
 
     let after = read(session, &filter)?;
     let facts = after.facts(key);
-    let last_run = facts.past.last.as_deref();
-    let no_run = || Grant {
-        key: key.clone(),
-        slot: 0,
-        owner: Owner::generate(),
-        token: Token(0),
-    };
-    let grant = last_run.map_or_else(no_run, |run| run.grant.clone());
-    failures::record_after(session, last_run, Entry::resolution(&grant, who, reason))?;
-
     let next = facts.schedule.map(|state| {
         let at = moment_in_zone(state.job.due_at(), state.job.now);
         format!("; it is due again at {at}")

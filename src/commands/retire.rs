@@ -2,8 +2,8 @@
 
 use anyhow::Error;
 
-use super::failures;
 use super::listing::{RowFilter, did_you_mean, survey};
+use super::operator_entries;
 use super::session::{Session, required_key};
 use crate::cli::RetireArgs;
 use crate::config;
@@ -23,14 +23,16 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if let Some(advice) = connected.and_then(|connected| connected.advice) {
         console.warn(&format_args!("warning: {advice}"));
     }
-    let was_in_trouble = close_trouble(&mut session, key, was_known)?;
-    if !was_known && !was_in_trouble {
+    let had_expired = operator_entries::clear_expired(&mut session, key)?;
+    if !was_known && !had_expired && !is_failing(&mut session, key)? {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!(
             "\"{key}\" has no schedule, and nothing else to retire{hint}"
         ));
         return Ok(Status::NotHeld.into());
     }
+    let who = config::claimant(&["dblock".into(), "retire".into()], None);
+    operator_entries::record_next(&mut session, key, |grant| Entry::retirement(grant, who))?;
     let effect = if has_marks {
         ", and --once and --order start afresh"
     } else {
@@ -48,21 +50,10 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     Ok(Exit::SUCCESS)
 }
 
-/// Ends the trouble that does not come from the schedule. Returns whether there was any.
-fn close_trouble(session: &mut Session, key: &Key, was_known: bool) -> Result<bool, Error> {
-    let had_expired = failures::clear_expired(session, key)?;
+/// Returns whether a job without a schedule is in trouble because its last runs have failed.
+fn is_failing(session: &mut Session, key: &Key) -> Result<bool, Error> {
     let overview = survey(session, &RowFilter::of_keys(vec![key.clone()]))?;
-    let past = overview.facts(key).past;
-    // One failure is trouble only for a job that has a schedule.
-    let was_in_trouble = was_known || had_expired || overview.diagnoses.contains_key(key);
-    let is_failing = past.failures > 0 && was_in_trouble;
-    let Some(last_run) = past.last.as_deref().filter(|_| is_failing) else {
-        return Ok(had_expired);
-    };
-    let who = config::claimant(&["dblock".into(), "retire".into()], None);
-    let retirement = Entry::retirement(&last_run.grant, who);
-    failures::record_after(session, Some(last_run), retirement)?;
-    Ok(true)
+    Ok(overview.facts(key).past.failures > 0 && overview.diagnoses.contains_key(key))
 }
 
 fn advise_of_run_in_progress(session: &mut Session, key: &Key) {

@@ -3,6 +3,7 @@
 mod delivery;
 mod epilogue;
 mod outage;
+mod outage_mail;
 mod runner;
 mod setup;
 mod spec;
@@ -14,6 +15,7 @@ use anyhow::{Context, Error};
 use nix::sys::signal::SigSet;
 
 use self::outage::OutageAlarm;
+use self::outage_mail::OutageMail;
 use self::runner::{Runner, job_variables};
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
@@ -27,6 +29,7 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
+use crate::lease::acquire::Refusal;
 use crate::masking;
 use crate::output::Console;
 use crate::system::clock;
@@ -79,12 +82,21 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     setup.due = obtained.due;
 
     // Run, or explain why not.
+    let mail = console
+        .mailed
+        .then(|| OutageMail::of(&claim.key, &**store, &setup.claimant.host));
     match obtained.answer {
-        Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(),
+        Ok(granted) => {
+            let exit = Runner::new(&spec, setup, granted, waited, &**store).run_job();
+            // Not before, because a disk that hangs must not hold up the renewals.
+            mail.inspect(OutageMail::reset);
+            exit
+        }
         Err(refusal) => {
             setup.guard.dismiss();
             let due = setup.due.as_ref();
             let is_reported = outage.has_reported(&refusal);
+            let is_outage = matches!(&refusal, Refusal::Failed(error) if error.is_outage());
             let remarks = &obtained.remarks;
             let mut refused = match due {
                 Some(due) => {
@@ -97,6 +109,11 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             };
             if is_reported {
                 refused.kind = RefusalKind::Reported;
+            }
+            match mail.zip(due) {
+                Some((mail, due)) if is_outage => mail.limit(&mut refused, due),
+                Some((mail, _)) => mail.reset(),
+                None => {}
             }
             Ok(epilogue.refuse(refused, due, waited, console, Some(&mut setup.events)))
         }

@@ -2,15 +2,19 @@
 //! last told.
 //!
 //! One trouble is one story: a beginning, a reminder each day, and an end. `condition.rs` judges
-//! the present, and `story.rs` decides what that adds to the story.
+//! the present, and `story.rs` decides what that adds to the story. What the host remembers, in `memory.rs`,
+//! may explain a trouble: see `outage.rs` and `restore.rs`.
 //!
 //! Hosts of version 0.2.1 share the receiver's ledger. They report a recovery whenever they see no
 //! diagnosis, and trouble whenever its name differs from the recorded one. So these rules may stay
 //! silent where that version speaks, but never record what it would correct.
 
 mod condition;
+mod memory;
 mod notice;
+mod outage;
 mod restarts;
+mod restore;
 mod story;
 #[cfg(test)]
 mod tests;
@@ -18,6 +22,7 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use self::memory::HostMemory;
 pub(crate) use self::notice::{KeyUpdate, Notice, Problem};
 use super::mismatch;
 use super::overview::Overview;
@@ -31,12 +36,14 @@ pub(crate) fn updates_for(
     receiver: &Key,
     known: &BTreeMap<Key, LedgerEntry>,
     overview: &Overview,
+    memory: &HostMemory,
     now: StoreTime,
 ) -> Vec<KeyUpdate> {
     let mut updates = Vec::new();
     for key in keys_to_compare(overview, known) {
         let before = known.get(key).cloned().unwrap_or_default();
-        let mut update = story::continue_story(overview, key, before.clone(), now);
+        let causes = memory.causes(key, &before);
+        let mut update = story::continue_story(overview, key, before.clone(), causes, now);
         restarts::add_to(&mut update, overview.facts(key), receiver);
         let suspicion = overview
             .schedule_of(key)

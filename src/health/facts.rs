@@ -27,7 +27,7 @@ pub(crate) struct Facts<'a> {
     pub now: HostTime,
 }
 
-impl Facts<'_> {
+impl<'a> Facts<'a> {
     /// Returns how long the job usually takes.
     pub(crate) fn usual(&self) -> Option<Duration> {
         self.past.usual.or_else(|| self.schedule?.job.took())
@@ -84,6 +84,14 @@ impl Facts<'_> {
         self.schedule.is_some_and(|state| state.job.is_overdue())
     }
 
+    /// Returns whether the job has been due since `moment`, and is not running although it should be.
+    pub(super) fn has_missed_its_chance_after(&self, moment: StoreTime) -> bool {
+        let was_due = self
+            .schedule
+            .is_some_and(|state| state.job.was_due_after(moment));
+        was_due && !self.rows.iter().any(Holder::is_running)
+    }
+
     /// Returns whether the key has a mismatch that is current or has recurred.
     pub(super) fn has_confirmed_mismatch(&self) -> bool {
         self.schedule
@@ -109,8 +117,13 @@ impl Facts<'_> {
     }
 
     /// Returns who started the last run in the history.
-    pub(super) fn last_runner(&self) -> Option<&Claimant> {
-        self.past.last.as_ref().map(|entry| &entry.claimant)
+    pub(super) fn last_runner(&self) -> Option<&'a Claimant> {
+        let last_run = self
+            .past
+            .last
+            .as_ref()
+            .filter(|entry| !entry.is_retirement());
+        last_run.map(|run| &run.claimant)
     }
 
     /// Returns the end of the last run in the history, if it failed and the schedule state knows

@@ -58,6 +58,18 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             let step = step_for_starts(*delay, *are_late, *offset);
             (format!("starts do not fit --every: {times}"), step)
         }
+        Mismatch::TooOften { interval, runs } => {
+            let times = Vec::from_iter(runs.iter().map(at)).join(", ");
+            let step = "make --every say what the scheduler does, or have the scheduler start it less often; \
+                        an interval skips a start only within its first half";
+            (
+                format!(
+                    "it runs more often than every {}: {times}",
+                    rough(*interval)
+                ),
+                step.to_owned(),
+            )
+        }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
             let mut step = "if both have to run, give each job its own --key".to_owned();

@@ -10,7 +10,7 @@ use super::rules::diagnose;
 use super::trouble::Trouble;
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
-use crate::records::Mark;
+use crate::records::{Ledger, Mark};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
 
@@ -112,6 +112,27 @@ impl Overview {
     pub(crate) fn count(&self, kind: Trouble) -> usize {
         let diagnoses = self.diagnoses.values();
         diagnoses.filter(|diagnosis| diagnosis.kind == kind).count()
+    }
+
+    pub(crate) fn is_blocked(&self, key: &Key) -> bool {
+        self.rows_of(key)
+            .iter()
+            .any(|row| row.state == State::Blocked)
+    }
+
+    /// Returns the first end of a block, if every job that is scheduled or running is blocked.
+    pub(crate) fn end_of_general_block(&self) -> Option<HostTime> {
+        let held = self
+            .rows
+            .iter()
+            .filter(|row| row.state.is_live())
+            .map(|row| &row.grant.key);
+        let mut jobs = held.chain(self.schedules.iter().map(|state| state.job.key()));
+        if !jobs.all(|key| self.is_blocked(key) || Ledger::is_key(key)) {
+            return None;
+        }
+        let blocks = self.rows.iter().filter(|row| row.is_maintenance());
+        blocks.map(|block| self.now + block.remaining).min()
     }
 
     /// Returns whether a key has no lease, so that its schedule is what matters.

@@ -173,7 +173,8 @@ impl Past {
             earlier_view: EarlierView {
                 usual: median_length(successes.iter()),
                 has_failed: entries
-                    .last()
+                    .iter()
+                    .rfind(|entry| entry.kind == Kind::Run)
                     .is_some_and(|entry| is_overtaken(entry, successes)),
             },
         }

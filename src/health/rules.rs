@@ -183,11 +183,13 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
         diagnosis = diagnosis.followed_by("run it", command);
     }
     let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
-    Some(diagnosis.and(FollowUp::new(
-        "if gone",
-        "if it was moved, renamed or removed",
-        retire,
-    )))
+    let declare = NextStep::Command(format!(
+        "crontab -l | {}",
+        facts.suggester.command("crontab --declare")
+    ));
+    let moved = FollowUp::new("if moved", "if its time was edited", declare);
+    let gone = FollowUp::new("if gone", "if it was renamed or removed", retire);
+    Some(diagnosis.and(moved).and(gone))
 }
 
 /// Returns when a host last tried to run the job without success: it started, failed, or found
@@ -206,7 +208,7 @@ fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime>
 
 /// Returns the host that ran the job last, with or without success.
 fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a str> {
-    let in_history = facts.past.last.as_ref().map(|run| &*run.claimant.host);
+    let in_history = facts.last_runner().map(|who| &*who.host);
     let (of_failure, _status) = schedule.job.failure();
     in_history.or(of_failure).or(schedule.job.last_host())
 }

@@ -96,7 +96,7 @@ impl Trouble {
     }
 
     /// Returns whether a diagnosis of this kind may be [mild](super::Diagnosis::is_mild). The others
-    /// are told with a lower severity only during maintenance.
+    /// are told with a lower severity only during maintenance, and after a restore.
     pub(super) fn can_be_mild(self) -> bool {
         matches!(self, Self::Stuck | Self::Failing)
     }

@@ -78,6 +78,11 @@ impl Ending {
         )
     }
 
+    /// Returns whether the holder could not keep its lease.
+    pub(crate) fn is_loss(self) -> bool {
+        matches!(self, Self::Lost | Self::Expired)
+    }
+
     /// Parses a stored name. Unknown names map to [`Ending::Error`].
     #[must_use]
     pub fn from_store(word: &str) -> Self {
@@ -205,6 +210,20 @@ impl Entry {
             reason: Some(fit(reason)),
             ..Self::new(grant, Kind::Run, by, Ending::Released)
         }
+    }
+
+    /// Returns the entry that `dblock block` or `unblock` adds, with `what` as its reason. Like a lease
+    /// that was held by hand, it is no run to any version.
+    pub(crate) fn of_block(last_grant: &Grant, by: Claimant, what: &str) -> Self {
+        Self {
+            kind: Kind::Block,
+            ..Self::end_of_failures(last_grant, by, what)
+        }
+    }
+
+    /// Returns whether it records a command of an operator, and not a lease.
+    pub(crate) fn is_by_operator(&self) -> bool {
+        self.kind == Kind::Block || self.is_retirement() || self.why_resolved().is_some()
     }
 
     pub(crate) fn is_retirement(&self) -> bool {

@@ -11,7 +11,7 @@ use crate::masking::{shown_command, without_passwords};
 use crate::records::journal::Missed;
 use crate::records::repeats::Restart;
 use crate::records::{Mark, MarkKind};
-use crate::schedule::{Due, Every, ScheduleState, SkipReason};
+use crate::schedule::{Due, Every, MISSED_MAX, ScheduleState, SkipReason};
 use crate::store::{Place, StoreError};
 use crate::system::clock;
 use crate::system::moment::HostTime;
@@ -245,6 +245,9 @@ pub(crate) fn missed_times(missed: Missed, now: HostTime) -> String {
     let [first, last] = [missed.first, missed.last].map(|at| moment_in_zone(at, now));
     match missed.count {
         1 => format!("at {first}"),
+        count if count == MISSED_MAX as u64 => {
+            format!("at {count} or more due times from {first} to {last}")
+        }
         count => format!("at {count} due times from {first} to {last}"),
     }
 }

@@ -23,11 +23,16 @@ impl Suggester {
         }
     }
 
+    /// Returns a command of dblock.
+    pub(crate) fn command(self, words: &str) -> String {
+        format!("dblock {words}{}", self.store_options)
+    }
+
     /// Returns a command of dblock that takes a key.
     pub(crate) fn on_key(self, command: &str, key: &Key) -> String {
         let option = if is_like_an_option(key) { "--key=" } else { "" };
         let key = shell_word(key.as_str());
-        format!("dblock {command} {option}{key}{}", self.store_options)
+        self.command(&format!("{command} {option}{key}"))
     }
 
     /// Returns the command that runs a job under its key, if the job can be printed as it is.

@@ -143,6 +143,16 @@ pub(crate) fn now_in_rfc3339() -> String {
     rfc3339(clock::host_time()).unwrap_or_default()
 }
 
+/// Lists the first ten names, and counts the others.
+pub(crate) fn some_of(names: &[impl ToString]) -> String {
+    const NAMED: usize = 10;
+    let mut named = Vec::from_iter(names.iter().take(NAMED).map(ToString::to_string));
+    if names.len() > NAMED {
+        named.push(format!("and {} more", names.len() - NAMED));
+    }
+    named.join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -24,6 +24,9 @@ pub(crate) struct Coverage {
     pub long_run: Option<LongRun>,
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Option<Maintenance>,
+    /// Version 0.2.2 drops this, which only costs another mail.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hang: Option<HangReport>,
 }
 
 /// A line that the alarm no longer follows. It may have been removed, or it may start again.
@@ -77,6 +80,17 @@ pub(crate) struct Maintenance {
     pub until: StoreTime,
     /// The id of the start that has reported the block to cron, if one has.
     pub reporter: Option<i64>,
+}
+
+/// The last start that has reported to cron that a run hangs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HangReport {
+    /// The token of that run.
+    pub token: u64,
+    /// The id of the start.
+    pub reporter: i64,
+    pub started: HostTime,
 }
 
 impl Coverage {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
 use crate::lock::rules::Rows;
-use crate::lock::{Key, LEDGER_SLOTS, Now, Row};
+use crate::lock::{Key, LEDGER_SLOTS, Now};
 use crate::system::moment::StoreTime;
 
 /// The most characters that a page needs beside its entries.
@@ -53,6 +53,10 @@ pub(crate) struct Story {
     /// maintenance, or a mild case. Version 0.2.2 keeps this field, and takes both for maintenance.
     #[serde(rename = "planned", skip_serializing_if = "is_default")]
     pub is_downgraded: bool,
+    /// When a host noticed that the store had lost a success, if the present trouble was told as that.
+    /// It was a warning. Earlier versions take it for the usual trouble, and so do not tell it again.
+    #[serde(rename = "restored", skip_serializing_if = "is_default")]
+    pub restore_noticed: Option<StoreTime>,
     /// Whether the job has had a schedule during this story.
     #[serde(rename = "scheduled", skip_serializing_if = "is_default")]
     pub is_scheduled: bool,
@@ -136,12 +140,6 @@ impl Ledger {
     /// Returns what stands for a receiver in the records of a job.
     pub(crate) fn checksum(receiver: &Key) -> u32 {
         crc32fast::hash(receiver.as_str().as_bytes())
-    }
-
-    /// Returns the key of a row that is a page of some ledger.
-    pub(crate) fn key_of_page(row: Row, _now: Now) -> Option<Key> {
-        let is_page = LEDGER_SLOTS.contains(&row.grant.slot) && Self::is_key(&row.grant.key);
-        is_page.then_some(row.grant.key)
     }
 
     /// Reads the newest copy of each page. There are several on a quorum of servers.
@@ -230,13 +228,6 @@ impl Ledger {
         })
     }
 
-    /// Returns when a page was last written, unless one of these times is unknown.
-    pub(crate) fn last_write(copies: &[Rows]) -> Option<StoreTime> {
-        let pages = copies.iter().flat_map(|rows| rows.range(LEDGER_SLOTS));
-        let times: Option<Vec<_>> = pages.map(|(_, row)| row.grant_time()).collect();
-        times?.into_iter().max()
-    }
-
     /// Writes some pages into the rows of the ledger's key. A page stays even if it is empty:
     /// without its revision, an old copy on a server that was away would count as the newest.
     pub(crate) fn write(&self, key: &Key, slots: &[u16], rows: &mut Rows, now: Now) {
@@ -248,11 +239,6 @@ impl Ledger {
                 );
             }
         }
-    }
-
-    /// Returns the slots of all pages, in order.
-    pub(crate) fn slots(&self) -> Vec<u16> {
-        self.pages.keys().copied().collect()
     }
 }
 

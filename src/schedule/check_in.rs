@@ -7,7 +7,7 @@ use super::decision::last_success;
 use super::decision::skip_reason::SkipReason;
 use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Now};
+use crate::lock::{Holder, Now, State};
 use crate::records::{ScheduleNote, ScheduleRow};
 
 impl CheckIn {
@@ -69,9 +69,16 @@ impl ScheduleState {
         }
 
         self.follow_block(&holders);
+        self.follow_hang(&holders);
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
-        remarks.is_block_reported =
-            gives_up && !due.attended && self.has_reported_block(&due, &holders);
+        let is_blocked = holders.iter().any(|row| row.state == State::Blocked);
+        remarks.is_obstacle_reported = gives_up
+            && !due.attended
+            && if is_blocked {
+                self.has_reported_block(&due, &holders)
+            } else {
+                self.has_reported_hang(&due, &holders)
+            };
         remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
             due,

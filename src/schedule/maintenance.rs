@@ -85,6 +85,15 @@ impl ScheduleState {
         (is_running || !self.job.was_due_after(until)).then_some(until)
     }
 
+    /// Returns the due time whose hosts will still be waiting when a block ends, and then run the job.
+    pub(crate) fn put_off_until(&self, end: StoreTime) -> Option<StoreTime> {
+        let job = &self.job;
+        let due = job.open_due_time_before(end)?;
+        let has_had_its_run =
+            due <= job.now && (job.running.is_some() || job.failed_at() >= Some(due));
+        (end <= job.end_of_wait(due) && !has_had_its_run).then_some(due)
+    }
+
     /// Returns whether maintenance has covered the due times from `first` to `last`.
     pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
         self.coverage.maintenance.is_some_and(|maintenance| {
@@ -125,7 +134,7 @@ mod tests {
 
     fn is_silent(key: &mut TestKey, minute: u32) -> bool {
         let decision = key.check_in(&hourly(minute), Stage::Refused, minute);
-        decision.remarks.is_block_reported
+        decision.remarks.is_obstacle_reported
     }
 
     #[test]
@@ -149,7 +158,7 @@ mod tests {
             due.id = id;
             key.check_in(&due, Stage::Refused, 120)
                 .remarks
-                .is_block_reported
+                .is_obstacle_reported
         });
         assert_eq!(silent, [false, true]);
     }
@@ -188,6 +197,16 @@ mod tests {
                 MissKind::Lost
             );
         }
+    }
+
+    #[test]
+    fn a_due_time_is_only_put_off_if_the_block_ends_within_half_a_period_after_it() {
+        let state = TestKey::with_successes(&[60]).state(70);
+        let put_off = [80, 125, 150, 151, 190].map(|end| state.put_off_until(at(end)));
+        assert_eq!(
+            put_off,
+            [None, Some(at(120)), Some(at(120)), None, Some(at(180))]
+        );
     }
 
     #[test]

@@ -2,17 +2,18 @@
 //! ends a gap records it.
 
 use std::iter::successors;
+use std::time::Duration;
 
-use super::decision::due::Due;
+use super::decision::due::{Due, Every, MINUTE};
 use super::state::ScheduleState;
-use crate::lock::Now;
 use crate::lock::rules::Rows;
+use crate::lock::{Now, to_millis};
 use crate::records::Journal;
 use crate::records::journal::{GAPS_MAX, Missed, keep_last};
 use crate::system::moment::StoreTime;
 
-/// The most due times that are counted as missed in one gap. Each takes a search in the calendar.
-pub(super) const MISSED_MAX: usize = 1000;
+/// The most due times of a cron expression that are counted in one gap. Each takes a search.
+pub(crate) const MISSED_MAX: usize = 1000;
 
 /// How much missed due times matter, the least first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,6 +70,30 @@ impl ScheduleState {
             .copied()
             .chain(last)
             .chain(current)
+    }
+
+    /// Returns whether the records no longer have a success that ended `at`: they end before it, or
+    /// have it within a gap after the due time `known`.
+    pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
+        let job = &self.job;
+        if job.resolution.as_ref().is_some_and(|it| it.at >= at) {
+            return false;
+        }
+        // The servers of a quorum each have their own clock.
+        if job
+            .last_success()
+            .is_none_or(|(_, last)| last + MINUTE < at)
+        {
+            return true;
+        }
+        // The gap of one line may span the successes of another.
+        let has_success_from = |first: StoreTime| {
+            let mut successes = job.journal.dues.iter().filter(|record| record.done);
+            successes.any(|record| (first..=at).contains(&record.stamp.at.taken_as_store_time()))
+        };
+        let latest = self.missed().map(|gap| (gap.first, gap.last));
+        let mut gaps = job.journal.gaps.iter().copied().chain(latest);
+        gaps.any(|(first, last)| last > known && first <= at && !has_success_from(first))
     }
 
     /// Returns the gravest kind among the gaps after the due time `known`.
@@ -128,13 +153,22 @@ impl Missed {
     /// Returns the due times from `first` on that lie before `due`, if there are any.
     pub(super) fn between(first: StoreTime, due: &Due) -> Option<Self> {
         let end = due.earliest().taken_as_store_time();
-        let next = |at: &StoreTime| Some(due.every.next_after(*at));
-        let due_times = successors(Some(first), next).take_while(|at| *at <= end);
-        let (count, last_counted) = (1..).zip(due_times.take(MISSED_MAX)).last()?;
-        // A calendar knows the last one even if the count has stopped short of it.
-        let last = match due.calendar() {
-            Some(calendar) => calendar.last(end),
-            None => last_counted,
+        if first > end {
+            return None;
+        }
+        let (count, last) = match &due.every {
+            Every::Interval(length) => {
+                let (span, length) = (to_millis(end.since(first)), to_millis(*length).max(1));
+                (
+                    span / length + 1,
+                    end - Duration::from_millis(span % length),
+                )
+            }
+            Every::Calendar(calendar) => {
+                let due_times = successors(Some(first), |at| Some(calendar.next(*at)));
+                let counted = due_times.take_while(|at| *at <= end).take(MISSED_MAX);
+                (counted.count() as u64, calendar.last(end))
+            }
         };
         Some(Self {
             count,
@@ -157,7 +191,7 @@ impl Missed {
 mod tests {
     use super::*;
     use crate::schedule::check_out::note_unscheduled;
-    use crate::schedule::fixtures::{TestKey, at, exited, lease, now};
+    use crate::schedule::fixtures::{TestKey, at, exited, interval, lease, now};
 
     #[test]
     fn successes_in_a_row_leave_no_gap() {
@@ -196,6 +230,32 @@ mod tests {
         let gap = state.missed().expect("a gap");
         assert_eq!(gap.count, 1000);
         assert_eq!(gap.last, at(1999 * 60));
+    }
+
+    #[test]
+    fn a_long_gap_of_an_interval_is_counted_in_full() {
+        let mut key = TestKey::default();
+        for hour in [1, 5000] {
+            key.check_out(&lease(hour.into(), 0), 0, &interval(hour * 60), hour * 60);
+        }
+        let gap = key.state(5000 * 60).missed().expect("a gap");
+        assert_eq!(
+            (gap.count, gap.first, gap.last),
+            (4998, at(120), at(4999 * 60))
+        );
+    }
+
+    #[test]
+    fn a_success_is_lost_if_the_records_end_before_it_or_have_a_gap_in_its_place() {
+        let is_lost = |successes: &[u32], known| {
+            let state = TestKey::with_successes(successes).state(400);
+            state.has_lost_success(at(180), at(known))
+        };
+        assert!(!is_lost(&[60, 120, 180], 0));
+        assert!(!is_lost(&[60, 180, 360], 0));
+        assert!(is_lost(&[60], 0));
+        assert!(is_lost(&[60, 240], 0));
+        assert!(!is_lost(&[60, 240], 180), "that gap has been dealt with");
     }
 
     #[test]

@@ -14,6 +14,7 @@
 //! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
+//! | `hangs.rs` | which start has reported a run that hangs |
 //! | `identity.rs` | the digests of a start's command and host |
 //!
 //! A [`ScheduleState`] has all the records of a job. How they are stored is known only to `records/`.
@@ -26,6 +27,7 @@ mod decision;
 mod declaration;
 #[cfg(test)]
 mod fixtures;
+mod hangs;
 mod identity;
 mod long_runs;
 mod maintenance;
@@ -50,7 +52,7 @@ pub use decision::skip_reason::SkipReason;
 pub(crate) use declaration::{Declarer, declare};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;
-pub(crate) use missed::{MissKind, note_told};
+pub(crate) use missed::{MISSED_MAX, MissKind, note_told};
 pub(crate) use resolve::{has_job, resolve};
 pub(crate) use restarts::note_restarts_told;
 pub(crate) use state::CheckedIn;

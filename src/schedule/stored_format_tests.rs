@@ -404,6 +404,7 @@ fn page_of_a_ledger_with_a_story() {
             unconfirmed: Some("LATE".into()),
             has_returned: true,
             is_downgraded: true,
+            restore_noticed: None,
             is_scheduled: true,
             calm_since: Some(time(2)),
             calm_needed: 3,

@@ -127,12 +127,6 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
-    /// Returns the keys that have pages of a ledger, in any order and perhaps more than once.
-    #[doc(hidden)]
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        Ok(Vec::new())
-    }
-
     /// Notes the end of a scheduled run in the schedule state of its key, before the release.
     fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<()> {
         Ok(())

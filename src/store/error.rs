@@ -62,6 +62,11 @@ impl StoreError {
         self.is_retryable()
     }
 
+    /// Returns whether the store is away for now. All its servers may be read-only during a failover.
+    pub(crate) fn is_outage(&self) -> bool {
+        self.is_retryable() || matches!(self, Self::ReadOnly(_))
+    }
+
     /// Returns whether a retry may succeed later without any change of settings.
     pub(crate) fn is_retryable(&self) -> bool {
         matches!(

@@ -17,7 +17,7 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, Token, Ttl, Waiter,
     millis, rules,
 };
-use crate::records::{self, Ledger, Mark};
+use crate::records::{self, Mark};
 use crate::schedule::{self, ScheduleState};
 
 /// The whole state of the store.
@@ -161,10 +161,6 @@ impl<A: Access> Records for MemoryStore<A> {
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         Ok(self.0.lock().read(Some(key), Mark::read))
-    }
-
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        Ok(self.0.lock().read(None, Ledger::key_of_page))
     }
 
     fn amend<T: Send>(

@@ -52,7 +52,6 @@ pub(super) trait Records {
     /// See [`Store::logbooks`].
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>>;
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>>;
-    fn ledger_keys(&mut self) -> Result<Vec<Key>>;
     /// Applies a rule to the rows of a key, again if they have changed meanwhile. Returns the
     /// answer that took effect, one for each server.
     fn amend<T: Send>(
@@ -203,10 +202,6 @@ impl<B: Backend> Store for B {
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         Records::marks(self, key)
-    }
-
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        Records::ledger_keys(self)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

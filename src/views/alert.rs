@@ -9,7 +9,7 @@ use serde::Serialize;
 use self::item::{AlertEvent, AlertItem};
 use crate::health::{AlertSeverity, KeyUpdate};
 use crate::output::Screen;
-use crate::output::text::{moment_in_zone, plain};
+use crate::output::text::{moment_in_zone, plain, some_of};
 use crate::system::clock;
 use crate::system::moment::HostTime;
 
@@ -30,39 +30,64 @@ pub(crate) struct Message {
     changes: Vec<AlertItem>,
 }
 
+/// The end of an outage.
+pub(crate) struct Return<'a> {
+    pub away_since: HostTime,
+    /// The keys whose jobs it has kept from running, or has stopped.
+    pub jobs: Vec<&'a str>,
+}
+
+impl Return<'_> {
+    fn item(&self, host: &str) -> AlertItem {
+        let since = moment_in_zone(self.away_since, clock::host_time());
+        let mut text = format!("{host} can use the store again, which it could not since {since}");
+        if !self.jobs.is_empty() {
+            let jobs = some_of(&self.jobs);
+            text += &format!(
+                ". The outage has held up {jobs}; you will be told of each run that is lost"
+            );
+        }
+        AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
+    }
+}
+
 impl Message {
-    /// Returns the message about a store that this host cannot use.
-    pub(crate) fn store_down(host: &str, since: HostTime, why: &str) -> Self {
-        let since = moment_in_zone(since, clock::host_time());
-        let problem = format!("{host} cannot use the store, at least since {since}: {why}");
-        let step = format!("run 'dblock doctor' on {host}; no job can run there");
-        let item = AlertItem::new(
-            AlertEvent::StoreDown,
-            AlertSeverity::Critical,
-            &problem,
-            Some(&step),
+    /// Returns the message about a store that this host cannot use. `maintenance_end` is the end of the
+    /// block within which the outage began.
+    pub(crate) fn store_down(
+        host: &str,
+        since: HostTime,
+        why: &str,
+        maintenance_end: Option<HostTime>,
+    ) -> Self {
+        let now = clock::host_time();
+        let mut problem = format!(
+            "{host} cannot use the store, at least since {}",
+            moment_in_zone(since, now)
         );
+        let mut severity = AlertSeverity::Critical;
+        let mut step = format!("run 'dblock doctor' on {host}; no job can run there");
+        match maintenance_end.map(|end| (now < end, moment_in_zone(end, now))) {
+            Some((true, end)) => {
+                problem += &format!(", during maintenance until {end}");
+                severity = AlertSeverity::Info;
+                step = "nothing; you will be told if the store is still away after that".to_owned();
+            }
+            Some((false, end)) => problem += &format!(", and the maintenance has ended at {end}"),
+            None => {}
+        }
+        let problem = format!("{problem}: {why}");
+        let item = AlertItem::new(AlertEvent::StoreDown, severity, &problem, Some(&step));
         Self::new(host, vec![item])
     }
 
     /// Returns the message with these updates, or `None` if there is nothing to report.
-    /// `away_since` is the beginning of an outage that has ended.
     pub(crate) fn of(
         host: &str,
         updates: &[KeyUpdate],
-        away_since: Option<HostTime>,
+        store_is_back: Option<Return<'_>>,
     ) -> Option<Self> {
-        let mut items = Vec::new();
-        if let Some(since) = away_since {
-            let since = moment_in_zone(since, clock::host_time());
-            let text = format!("{host} can use the store again, which it could not since {since}");
-            items.push(AlertItem::new(
-                AlertEvent::StoreUp,
-                AlertSeverity::Info,
-                &text,
-                None,
-            ));
-        }
+        let mut items = Vec::from_iter(store_is_back.map(|it| it.item(host)));
         items.extend(updates.iter().flat_map(items_of));
         if items.is_empty() {
             return None;

@@ -9,6 +9,10 @@ use crate::system::signals;
 pub(super) fn outcome(entry: &Entry) -> String {
     match (entry.ending, entry.status, entry.signal) {
         _ if entry.why_resolved().is_some() => "resolved".to_owned(),
+        _ if entry.is_by_operator() => {
+            let reason = entry.reason.as_deref().unwrap_or_default();
+            reason.split(' ').next().unwrap_or_default().to_owned()
+        }
         (Ending::Exited, Some(0), _) => "ok".to_owned(),
         (_, Some(status), _) if entry.succeeded() => format!("ok ({status})"),
         (Ending::Exited, Some(status), _) => format!("failed ({status})"),

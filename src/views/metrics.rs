@@ -190,8 +190,10 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
         let samples = rows.filter(|row| row.state.is_live()).map(|row| {
             let Grant { key, slot, .. } = &row.grant;
             let host = &row.claimant.host;
-            let seconds = format!("{:.3}", value(row).as_secs_f64());
-            sample(&[("key", key), ("slot", slot), ("host", host)], seconds)
+            sample(
+                &[("key", key), ("slot", slot), ("host", host)],
+                seconds(value(row)),
+            )
         });
         samples.collect()
     };
@@ -231,7 +233,16 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
             LAST_SUCCESS.1,
             keys(|key| key.last_success.map(timestamp)),
         ),
+        (
+            "dblock_last_success_duration_seconds",
+            "How long the key's last successful run took.",
+            keys(|key| Some(seconds(key.facts.success()?.took?))),
+        ),
     ]
+}
+
+fn seconds(length: Duration) -> String {
+    format!("{:.3}", length.as_secs_f64())
 }
 
 fn timestamp(at: impl AnyTime) -> String {

@@ -112,9 +112,11 @@ mod commands {
     mod force_release;
     mod history;
     mod hooks;
+    mod incidents;
     mod interruptions;
     mod lease;
     mod mismatches;
+    mod month;
     mod resolve;
     mod retention;
     mod retire;

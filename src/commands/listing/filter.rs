@@ -60,7 +60,7 @@ impl RowFilter {
         }
     }
 
-    pub(super) fn shows_key(&self, key: &Key) -> bool {
+    pub(in crate::commands) fn shows_key(&self, key: &Key) -> bool {
         let is_named = self.keys.is_empty() || self.keys.contains(key);
         let matches = |pattern: &WildMatch| pattern.matches(key.as_str());
         is_named && self.pattern.as_ref().is_none_or(matches)

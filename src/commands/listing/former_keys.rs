@@ -1,5 +1,9 @@
 //! Finds the keys that appear only in the history: those of jobs without a schedule that are not
 //! running now.
+//!
+//! One store has few keys and a long history. Another has a key for each build that ever ran, and
+//! few runs a week. So the list of all keys and the recent runs are read in turns, until one of
+//! them ends.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,69 +12,132 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::health::REMEMBERED;
-use crate::lock::{Ends, Key, Query};
+use crate::lock::{Ending, Ends, Key, Query};
 use crate::store::Span;
 
 /// Number of keys to read at a time.
 const PAGE: u32 = 500;
 
+/// How far back a failure can matter. The rules judge its age by this host's clock, which may be behind.
+const REACH: Duration = REMEMBERED.saturating_add(Duration::from_secs(3600));
+
 /// Which of these keys a command needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::commands) enum FormerKeys {
     None,
-    /// At least those that may be in trouble.
+    /// At least those that have failed within this time.
+    FailedWithin(Duration),
+    /// At least those that may be in trouble, and all if they are few.
     #[default]
     Relevant,
     All,
 }
 
+#[derive(Default)]
 pub(super) struct FoundKeys {
     pub keys: BTreeSet<Key>,
-    /// Whether no key that was wanted has been left out to save time.
-    pub is_complete: bool,
+    /// Whether keys have been left out to save time.
+    pub omits_some: bool,
 }
 
-/// One store has few keys and a long history. Another has a key for each build that ever ran, and
-/// few runs a week. So the list of all keys and the recent failures are read in turns, until one of
-/// them ends.
 pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<FoundKeys, Error> {
-    let mut keys = BTreeSet::new();
-    if wanted == FormerKeys::None {
-        return Ok(FoundKeys {
-            keys,
-            is_complete: true,
-        });
+    let mut all = AllKeys::default();
+    match wanted {
+        FormerKeys::None => Ok(FoundKeys::default()),
+        FormerKeys::FailedWithin(reach) => {
+            read_in_turns(session, all, RecentKeys::new(Ends::Failed, reach))
+        }
+        FormerKeys::Relevant => {
+            if !all.read_page(session)? {
+                return Ok(all.found());
+            }
+            let first_page = all.keys.clone();
+            let mut found = read_in_turns(session, all, RecentKeys::new(Ends::Failed, REACH))?;
+            found.keys.extend(first_page);
+            Ok(found)
+        }
+        FormerKeys::All => {
+            while all.read_page(session)? {}
+            Ok(all.found())
+        }
     }
-    let failures = Query {
-        // The rules judge the age of a failure by this host's clock.
-        since: Some(REMEMBERED + Duration::from_secs(3600)),
-        ends: Ends::Failed,
-        limit: u32::MAX,
-        ..Query::default()
-    };
-    let mut unread = Span::ALL;
-    let mut after = None;
-    loop {
-        let page = session.optional(|store| store.known_keys(after.as_ref(), PAGE))?;
+}
+
+/// Returns at least the keys under which a job has run lately.
+pub(in crate::commands) fn keys_in_use(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
+    let recent = RecentKeys::new(Ends::All, REACH);
+    Ok(read_in_turns(session, AllKeys::default(), recent)?.keys)
+}
+
+fn read_in_turns(
+    session: &mut Session,
+    mut all: AllKeys,
+    mut recent: RecentKeys,
+) -> Result<FoundKeys, Error> {
+    while recent.read_page(session)? {
+        if !all.read_page(session)? {
+            return Ok(all.found());
+        }
+    }
+    Ok(FoundKeys {
+        keys: recent.keys,
+        omits_some: true,
+    })
+}
+
+/// The keys that have a history, as far as they have been read.
+#[derive(Default)]
+struct AllKeys {
+    keys: BTreeSet<Key>,
+    after: Option<Key>,
+}
+
+impl AllKeys {
+    /// Returns whether another page may follow.
+    fn read_page(&mut self, session: &mut Session) -> Result<bool, Error> {
+        let page = session.optional(|store| store.known_keys(self.after.as_ref(), PAGE))?;
         // Only a full page can be followed by another.
-        after = page.get(PAGE as usize - 1).cloned();
-        keys.extend(page);
-        if after.is_none() {
-            return Ok(FoundKeys {
-                keys,
-                is_complete: true,
-            });
+        self.after = page.get(PAGE as usize - 1).cloned();
+        self.keys.extend(page);
+        Ok(self.after.is_some())
+    }
+
+    fn found(self) -> FoundKeys {
+        FoundKeys {
+            keys: self.keys,
+            omits_some: false,
         }
-        if wanted == FormerKeys::Relevant {
-            let page = session.ask(|store| store.history_page(&failures, unread))?;
-            keys.extend(page.entries.into_iter().map(|entry| entry.grant.key));
-            let Some(rest) = page.rest else {
-                return Ok(FoundKeys {
-                    keys,
-                    is_complete: false,
-                });
-            };
-            unread = rest;
+    }
+}
+
+/// The keys of recent runs, as far as they have been read.
+struct RecentKeys {
+    keys: BTreeSet<Key>,
+    query: Query,
+    unread: Span,
+}
+
+impl RecentKeys {
+    fn new(ends: Ends, reach: Duration) -> Self {
+        Self {
+            keys: BTreeSet::new(),
+            query: Query {
+                since: Some(reach.min(REACH)),
+                ends,
+                limit: u32::MAX,
+                ..Query::default()
+            },
+            unread: Span::ALL,
         }
+    }
+
+    /// Returns whether another page may follow.
+    fn read_page(&mut self, session: &mut Session) -> Result<bool, Error> {
+        let page = session.optional(|store| store.history_page(&self.query, self.unread))?;
+        let entries = page.entries.into_iter();
+        let runs = entries.filter(|entry| entry.ending != Ending::Released);
+        self.keys.extend(runs.map(|run| run.grant.key));
+        self.unread = page.rest.unwrap_or(self.unread);
+        Ok(page.rest.is_some())
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn read_runs_of_all_keys(
         keys.partition(|key| is_busy_or_overdue(overview, key));
     read_runs(session, &urgent, overview)?;
     let former = former_keys::find(session, filter.former_keys)?;
-    overview.omits_old_keys = !former.is_complete;
+    overview.omits_old_keys = former.omits_some;
     let is_former = |key: &Key| filter.shows_key(key) && !overview.has(key);
     quiet.extend(former.keys.into_iter().filter(is_former));
     let mut failed = Vec::new();

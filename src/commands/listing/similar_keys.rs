@@ -8,6 +8,7 @@ use super::filter::RowFilter;
 use super::rows::each_row;
 use crate::commands::session::Session;
 use crate::crontab;
+use crate::health::RUNS;
 use crate::lock::{Ends, Key, Kind, Query};
 
 /// The [`likeness`] above which a key is suggested.
@@ -23,7 +24,8 @@ pub(in crate::commands) fn similar(
         ..Query::default()
     };
     let ended = session.optional(|store| store.history(&recent))?;
-    let mut keys: BTreeSet<Key> = ended.into_iter().map(|entry| entry.grant.key).collect();
+    let leases = ended.into_iter().filter(|entry| entry.kind != Kind::Block);
+    let mut keys: BTreeSet<Key> = leases.map(|entry| entry.grant.key).collect();
     each_row(session, &RowFilter::default(), |row| {
         keys.insert(row.grant.key);
     })?;
@@ -52,10 +54,16 @@ fn likeness(typed: &str, key: &str) -> f64 {
 
 /// Returns whether the store knows of no job with this key.
 pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Result<bool, Error> {
-    let last = Query::last(key, Ends::All);
+    let last = Query {
+        limit: RUNS,
+        ..Query::last(key, Ends::All)
+    };
     Ok(session.rows(key)?.iter().all(|row| row.kind == Kind::Block)
         && session.ask(|store| store.logbooks(Some(key)))?.is_empty()
-        && session.optional(|store| store.history(&last))?.is_empty())
+        && session
+            .optional(|store| store.history(&last))?
+            .iter()
+            .all(|entry| entry.kind == Kind::Block))
 }
 
 /// Returns a similar key for one that is unknown. This is only a hint, so an error yields none.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::memory::Causes;
 use super::notice::Problem;
 use crate::health::diagnosis::Diagnosis;
 use crate::health::facts::Facts;
@@ -25,29 +26,39 @@ pub(super) enum KeyCondition {
 }
 
 impl KeyCondition {
-    pub(super) fn of(overview: &Overview, key: &Key) -> Self {
+    pub(super) fn of(overview: &Overview, key: &Key, causes: Causes<'_>) -> Self {
         let facts = overview.facts(key);
         let diagnosis = overview.diagnoses.get(key);
         let Some(diagnosis) = diagnosis.filter(|it| is_worth_an_alert(it.kind, facts)) else {
             return Self::without_diagnosis(facts);
         };
+        let kind = diagnosis.kind;
+        if let Some(restore) = causes.restore.filter(|it| it.explains(kind, facts)) {
+            return Self::InTrouble(Problem {
+                restore_noticed: Some(restore.noticed),
+                ..Problem::new(restore.diagnosis(kind, facts))
+            });
+        }
         let may_recover = facts
             .schedule
             .is_some_and(|state| state.job.may_recover_within_grace());
         let may_run_again = facts.host_of_only_run().is_none();
-        if diagnosis.kind == Trouble::Failing
-            && may_run_again
-            && (may_recover || is_being_handed_over(facts))
+        if kind == Trouble::Failing && may_run_again && (may_recover || is_being_handed_over(facts))
         {
             return Self::Undecided;
         }
-        match describe_maintenance(diagnosis.kind, facts) {
-            Some(planned) => Self::InMaintenance(Problem::planned(planned)),
-            None => Self::InTrouble(Problem {
-                output: overview.output_for(key, diagnosis).cloned(),
-                ..Problem::new(diagnosis.clone())
-            }),
+        if let Some(planned) = describe_maintenance(kind, facts) {
+            return Self::InMaintenance(Problem::planned(planned));
         }
+        let told = match causes.outage.filter(|it| it.explains(kind, facts)) {
+            Some(outage) if outage.may_recover(facts) => return Self::Undecided,
+            Some(outage) => outage.restate(diagnosis, facts),
+            None => diagnosis.clone(),
+        };
+        Self::InTrouble(Problem {
+            output: overview.output_for(key, diagnosis).cloned(),
+            ..Problem::new(told)
+        })
     }
 
     fn without_diagnosis(facts: Facts<'_>) -> Self {

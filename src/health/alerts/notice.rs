@@ -39,6 +39,8 @@ pub(crate) struct Problem {
     pub severity: AlertSeverity,
     /// The last lines of the job, if they explain the trouble.
     pub output: Option<String>,
+    /// When the store was found to have lost a success, if that is all the trouble.
+    pub(super) restore_noticed: Option<StoreTime>,
 }
 
 impl Problem {
@@ -51,6 +53,7 @@ impl Problem {
             },
             diagnosis,
             output: None,
+            restore_noticed: None,
         }
     }
 

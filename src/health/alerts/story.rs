@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use super::condition::KeyCondition;
+use super::memory::Causes;
 use super::notice::{KeyUpdate, Notice, Problem};
 use crate::health::diagnosis::Diagnosis;
 use crate::health::facts::Facts;
@@ -35,11 +36,13 @@ pub(super) fn continue_story(
     overview: &Overview,
     key: &Key,
     entry: LedgerEntry,
+    causes: Causes<'_>,
     now: StoreTime,
 ) -> KeyUpdate {
     let facts = overview.facts(key);
     let mut teller = Teller {
         facts,
+        causes,
         now,
         entry: entry.clone(),
         notices: Vec::new(),
@@ -50,7 +53,7 @@ pub(super) fn continue_story(
     if let Some(gap) = &gap {
         teller.note_gap(gap);
     }
-    match KeyCondition::of(overview, key) {
+    match KeyCondition::of(overview, key, causes) {
         KeyCondition::InTrouble(problem) => teller.follow_trouble(problem),
         KeyCondition::InMaintenance(problem) => teller.follow_maintenance(problem),
         KeyCondition::Undecided => {}
@@ -81,6 +84,7 @@ pub(super) fn continue_story(
 
 struct Teller<'a> {
     facts: Facts<'a>,
+    causes: Causes<'a>,
     now: StoreTime,
     entry: LedgerEntry,
     notices: Vec<Notice>,
@@ -99,7 +103,11 @@ impl Teller<'_> {
     fn follow_trouble(&mut self, mut problem: Problem) {
         self.end_calm(self.now);
         // An incident that is critical stays so. Version 0.2.2 would raise it again after each warning.
-        if problem.diagnosis.is_mild && self.heard_severity() == Some(AlertSeverity::Critical) {
+        // After a restore, though, the ledger may have an incident that has long ended.
+        if problem.diagnosis.is_mild
+            && problem.restore_noticed.is_none()
+            && self.heard_severity() == Some(AlertSeverity::Critical)
+        {
             problem.diagnosis.is_mild = false;
             problem.severity = AlertSeverity::Critical;
         }
@@ -147,6 +155,12 @@ impl Teller<'_> {
         let Some(heard) = self.heard() else {
             return true;
         };
+        if let Some(noticed) = problem.restore_noticed
+            && story.unconfirmed.is_none()
+        {
+            // Version 0.2.2 drops the mark, so the time has to show that it was told.
+            return story.restore_noticed.is_none() && self.entry.at < noticed;
+        }
         let has_become_critical = self.is_mild() && problem.severity == AlertSeverity::Critical;
         if self.is_planned() || has_become_critical || story.unconfirmed.is_some() {
             return true;
@@ -187,8 +201,11 @@ impl Teller<'_> {
         self.entry.story.unconfirmed = None;
         self.entry.story.heard = (shared_name != kind).then(|| kind.to_string());
         self.entry.story.is_scheduled = self.facts.schedule.is_some();
-        self.entry.story.is_downgraded =
-            problem.severity == AlertSeverity::Info || problem.diagnosis.is_mild;
+        self.entry.story.restore_noticed = problem.restore_noticed;
+        self.entry.story.is_downgraded = problem.severity == AlertSeverity::Info
+            || (problem.diagnosis.is_mild
+                && kind.can_be_mild()
+                && problem.restore_noticed.is_none());
         if !self.is_planned() {
             self.entry.story.add(&kind.to_string());
         }
@@ -214,7 +231,9 @@ impl Teller<'_> {
     /// Returns whether the receiver has heard of its trouble only as a warning.
     fn is_mild(&self) -> bool {
         let kind = self.heard().and_then(Trouble::named);
-        self.entry.story.is_downgraded && kind.is_some_and(Trouble::can_be_mild)
+        let story = &self.entry.story;
+        story.restore_noticed.is_some()
+            || (story.is_downgraded && kind.is_some_and(Trouble::can_be_mild))
     }
 
     /// Returns whether the receiver has heard of maintenance.
@@ -290,6 +309,7 @@ impl Teller<'_> {
         let was_planned = self.is_planned();
         let story = &mut self.entry.story;
         story.is_downgraded = false;
+        story.restore_noticed = None;
         if !was_planned {
             // An earlier version may have told the beginning.
             story.add(&from);
@@ -414,6 +434,7 @@ impl Teller<'_> {
                     .push(Notice::Missed(Problem::planned(diagnosis)));
             }
             MissKind::Lost => {
+                diagnosis = self.with_cause(diagnosis, gap.missed);
                 self.entry.story.add(&Trouble::Missed.to_string());
                 if self.entry.trouble.is_none() {
                     self.entry.at = self.now;
@@ -444,6 +465,17 @@ impl Teller<'_> {
         // A receiver that has heard of nothing but one gap has to learn that it was not the last.
         let is_second_gap = !was_unsteady && self.entry.story.told.len() == 1;
         is_second_gap || self.has_calmed_down() || self.now.since(self.entry.at) >= REMINDER
+    }
+
+    fn with_cause(&self, mut diagnosis: Diagnosis, gap: Missed) -> Diagnosis {
+        let Causes { outage, restore } = self.causes;
+        if let Some(restated) = restore.and_then(|it| it.diagnosis_of_gap(gap, self.facts)) {
+            return restated;
+        }
+        if let Some(outage) = outage.filter(|it| it.explains_gap(self.facts.key, gap)) {
+            diagnosis.headline += &format!("; {}", outage.describe(self.facts.now));
+        }
+        diagnosis
     }
 
     fn describe_gaps(&self, last: Missed) -> Diagnosis {

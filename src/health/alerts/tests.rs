@@ -20,8 +20,13 @@ impl Listener {
         self.minute += minutes;
         let now = StoreTime::EPOCH + Duration::from_secs(60 * self.minute);
         let key = Key::from_store("k".into());
-        let update =
-            story::continue_story(&overview_of(&[("k", story)]), &key, self.entry.clone(), now);
+        let update = story::continue_story(
+            &overview_of(&[("k", story)]),
+            &key,
+            self.entry.clone(),
+            memory::Causes::default(),
+            now,
+        );
         if self.is_failing {
             self.entry = update.entry_meanwhile.expect("a beginning or an end");
         } else {

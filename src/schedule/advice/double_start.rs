@@ -1,4 +1,5 @@
 //! Proves that a key has two jobs: one machine starts two commands together, twice in a row.
+//! Once is enough if the next due time is more than a day away.
 //!
 //! A machine has one crontab at a time, so neither a deployment nor an argument that differs
 //! between hosts can explain that.
@@ -75,7 +76,8 @@ impl Observer<'_> {
             },
         };
         self.evidence.origins.double_start = Some(double_start);
-        double_start.repeated.then_some(two.other_job)
+        let cannot_wait = due.is_rare() && !two.may_be_one_job(&run.job, &DoubleStart::default());
+        (double_start.repeated || cannot_wait).then_some(two.other_job)
     }
 
     /// Compares a start with the first of its machine, which is not the machine of the run.

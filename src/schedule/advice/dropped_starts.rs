@@ -34,7 +34,12 @@ impl Observer<'_> {
             return None;
         }
 
-        let dropped = &mut self.job.journal.record_or_add(due).dropped;
+        let record = self.job.journal.record_or_add(due);
+        if due.is_interval() && due.started != record.started() {
+            // This start is better evidence than an early run.
+            record.dropped = record.skipped_starts().collect();
+        }
+        let dropped = &mut record.dropped;
         // A repeated call finds its own start recorded, and gets the same answer again.
         let is_repeated_call = dropped.last() == Some(&due.started);
         if !is_repeated_call {

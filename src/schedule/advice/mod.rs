@@ -10,13 +10,14 @@
 //! | `observe.rs`, `findings.rs` | which of the others apply to a start; which conclusion is the gravest |
 //! | `two_jobs.rs`, `double_start.rs` | two different jobs under one key |
 //! | `suspicion.rs` | commands that may as well be one job |
-//! | `dropped_starts.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
+//! | `dropped_starts.rs`, `early_runs.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
 //! | `repeated_runs.rs` | hosts that disagree about the due times |
 //! | `last_try.rs` | the start that says that no try is left |
 //! | `pair.rs`, `watched_machines.rs`, `recent.rs` | what they have in common |
 
 mod double_start;
 mod dropped_starts;
+mod early_runs;
 mod evidence;
 mod findings;
 mod last_try;

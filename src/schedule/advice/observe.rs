@@ -40,6 +40,9 @@ impl Observer<'_> {
         if let Some(token) = decision.begins_run(stage) {
             self.observe_run(due, token);
         }
+        if !due.attended {
+            self.check_for_early_runs(due);
+        }
         remarks
     }
 

@@ -13,8 +13,8 @@ pub(crate) struct Remarks {
     pub warning: Option<Warning>,
     /// Whether it has to report that no try is left.
     pub reports_last_try: bool,
-    /// Whether another start has reported the block that turns this one away.
-    pub is_block_reported: bool,
+    /// Whether another start has reported the block or the hung run that turns this one away.
+    pub is_obstacle_reported: bool,
     /// A host of the key that would refuse `--grace`.
     pub old_host: Option<String>,
 }
@@ -50,6 +50,11 @@ pub(crate) enum Mismatch {
         are_late: bool,
         /// The offset from UTC, in seconds, at which all of them would be on time.
         offset: Option<i32>,
+    },
+    /// An interval job keeps running much sooner than its interval says.
+    TooOften {
+        interval: Duration,
+        runs: Vec<HostTime>,
     },
     /// The job that ran, and another one under the same key.
     Jobs(Box<[JobIdentity; 2]>),

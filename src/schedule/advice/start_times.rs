@@ -21,7 +21,7 @@ impl<'a> Advice<'a> {
         if !self.are_starts_wrong() {
             return None;
         }
-        Some(self.describe_starts(self.job.calendar.as_ref()))
+        Some(self.describe_latest_starts())
     }
 
     /// Describes the starts if even one was dropped at the last two due times.
@@ -29,7 +29,12 @@ impl<'a> Advice<'a> {
         if count_dropped(&self.latest_records(2)) == 0 {
             return None;
         }
-        Some(self.describe_starts(self.job.calendar.as_ref()))
+        Some(self.describe_latest_starts())
+    }
+
+    fn describe_latest_starts(&self) -> Mismatch {
+        self.early_runs()
+            .unwrap_or_else(|| self.describe_starts(self.job.calendar.as_ref()))
     }
 
     /// Dropped starts are a mismatch as soon as they recur. Late or rare starts that ran the job

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | one command, apart from the names of their hosts | one job |
 //! | one host and one minute, twice in a row | two jobs: see `double_start.rs` |
+//! | one host, and no further due time within a day | two jobs if their ids differ, and [`Observer::is_next_in_a_loop`] |
 //! | one program, on two hosts | at most a suspicion: see `suspicion.rs` |
 //! | anything else | two jobs if their ids differ, and [`are_two_jobs`] |
 
@@ -38,7 +39,18 @@ impl Observer<'_> {
         if pair.has_one_command() || pair.are_variants() || pair.run.job.id == due.job.id {
             return None;
         }
-        self.record_difference(&pair, due.job.clone(), false)
+        let cannot_wait = due.is_rare() && self.is_next_in_a_loop(&pair);
+        self.record_difference(&pair, due.job.clone(), cannot_wait)
+    }
+
+    /// Returns whether the host of the run starts the key again, as a script with a loop does. A line
+    /// with `--grace` may ask all day long, and its command may be edited meanwhile. So there, only a start
+    /// right after the run counts.
+    fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
+        let due = pair.due;
+        let asks_once = due.grace.is_none() && due.is_on_time();
+        let follows_run = pair.run.ended && self.job.age() < MINUTE;
+        pair.has_one_host() && !due.catches_up && (asks_once || follows_run)
     }
 
     /// Looks at a start that another run serves, and follows their commands if they are variants.
@@ -153,7 +165,7 @@ impl CommandDifference {
 mod tests {
     use super::*;
     use crate::records::Origin;
-    use crate::schedule::fixtures::{TestKey, start};
+    use crate::schedule::fixtures::{TestKey, at, start, start_of_line};
 
     /// Runs `report --old` on web-1, and returns whether a start of another command reports it.
     fn is_reported_for_due_time(key: &mut TestKey, host: &str, command: &str, minute: u32) -> bool {
@@ -199,6 +211,31 @@ mod tests {
             "report --new",
             120
         ));
+    }
+
+    #[test]
+    fn two_commands_on_one_host_are_two_jobs_at_once_if_the_next_due_time_is_far() {
+        let is_reported = |fields, host, delay: u32, grace| {
+            let start = |host, command, minute| {
+                let mut due = start(host, command, minute)
+                    .moved(start_of_line(host, fields, minute).every, at(minute));
+                due.grace = grace;
+                due
+            };
+            let mut key = TestKey::default();
+            key.run(&start("web-1", "bill north", 60), 0);
+            let mismatch = key
+                .arrive(&start(host, "bill south", 60 + delay))
+                .mismatch();
+            matches!(mismatch, Some(Mismatch::Jobs(_)))
+        };
+        let (monthly, long) = ("0 1 1 * *", Some(MINUTE * 600));
+        assert!(is_reported(monthly, "web-1", 0, None));
+        assert!(is_reported(monthly, "web-1", 20, None));
+        assert!(is_reported(monthly, "web-1", 0, long));
+        assert!(!is_reported(monthly, "web-1", 300, long), "a deployment");
+        assert!(!is_reported(monthly, "web-2", 0, None), "a deployment");
+        assert!(!is_reported("0 1 * * *", "web-1", 0, None));
     }
 
     #[test]

@@ -289,6 +289,17 @@ impl Due {
         self.delay().saturating_sub(set_back) <= self.grace()
     }
 
+    /// Returns whether a line for cron to mail is due again, if the last came from a start at `earlier`.
+    /// That is so for the start that is nearest to a day after it, also when the clocks change.
+    pub(crate) fn is_a_day_after(&self, earlier: HostTime) -> bool {
+        distance(self.started, earlier) + (self.period() / 2).min(HOUR * 3 / 2) >= DAY
+    }
+
+    /// Returns whether the next due time is more than a day away, even a day of 25 hours.
+    pub(in crate::schedule) fn is_rare(&self) -> bool {
+        self.period() > DAY + HOUR
+    }
+
     /// Returns the time from the start to the next due time.
     pub(crate) fn remaining(&self) -> Duration {
         self.next.since(self.started)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::calendar::Calendar;
 use super::due::{DAY, Due, MINUTE, default_grace};
 use super::job::ScheduledJob;
+use crate::lock::to_millis;
 use crate::system::moment::{Clock, Moment, StoreTime};
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
@@ -102,6 +103,27 @@ impl ScheduledJob {
         let is_done = self.note.done && self.note.due.is_some_and(|stamp| first.matches(stamp));
         let due_at = if is_done { first.next } else { first.at };
         due_at.taken_as_store_time()
+    }
+
+    /// Returns the last due time up to `moment`, unless it has had a success.
+    pub(crate) fn open_due_time_before(&self, moment: StoreTime) -> Option<StoreTime> {
+        let first = self.due_at();
+        if first > moment {
+            return None;
+        }
+        Some(match &self.calendar {
+            Some(calendar) => calendar.last(moment),
+            None => {
+                let into_interval =
+                    to_millis(moment.since(first)) % to_millis(self.interval()).max(1);
+                moment - Duration::from_millis(into_interval)
+            }
+        })
+    }
+
+    /// Returns until when a punctual start waits for the store or the key, unless it has a `--wait`.
+    pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
+        due + self.period(due) / 2
     }
 
     /// Returns whether a host should have started the job again since `moment`.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::health::{AlertSeverity, Notice, Overview, updates_for};
+use crate::health::{AlertSeverity, HostMemory, Notice, Overview, updates_for};
 use crate::lease::call::Call;
 use crate::lock::{
     Claimant, End, Ending, Entry, Grant, Key, Kind, Now, Owner, REPEATS_SLOT, Request, Terms, Ttl,
@@ -286,7 +286,13 @@ impl Fleet {
         };
         overview.judge();
         let receiver = Key::from_store("receiver".into());
-        for update in updates_for(&receiver, &self.ledger, &overview, now.store_time()) {
+        for update in updates_for(
+            &receiver,
+            &self.ledger,
+            &overview,
+            &HostMemory::default(),
+            now.store_time(),
+        ) {
             for notice in &update.notices {
                 self.night.is_restart_told |= matches!(notice, Notice::Restarted { .. });
                 self.has_incident |= notice.severity() == AlertSeverity::Critical;

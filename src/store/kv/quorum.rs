@@ -446,10 +446,6 @@ impl<C: KvBackend> Records for Quorum<C> {
         Ok(self.ask(|server| server.marks(key))?.concat())
     }
 
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        Ok(self.ask(Records::ledger_keys)?.concat())
-    }
-
     fn amend<T: Send>(
         &mut self,
         key: &Key,

@@ -10,7 +10,7 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request, Revocation, Row,
     State, Token, Ttl, Waiter, is_state_slot, rules, to_millis,
 };
-use crate::records::{Ledger, Mark};
+use crate::records::Mark;
 use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
@@ -459,14 +459,6 @@ impl<C: KvBackend> Records for KvStore<C> {
         Ok(rows
             .filter_map(|row| Mark::read(row, snapshot.moment()))
             .collect())
-    }
-
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        let key_of = |snapshot: &Snapshot| {
-            let mut rows = snapshot.rows().into_values();
-            rows.find_map(|row| Ledger::key_of_page(row, snapshot.moment()))
-        };
-        Ok(self.all(None)?.iter().filter_map(key_of).collect())
     }
 
     fn amend<T: Send>(

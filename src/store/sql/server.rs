@@ -52,7 +52,7 @@ pub(crate) trait LockTable: Tables + SqlClient {
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let select = Self::select_locks(&Self::SQL.is_after(after));
+        let select = Self::select_locks(&Self::SQL.is_lease_after(after));
         let rows = self.select(&[format!("{select} LIMIT {limit}")], read_row)?;
         Ok(page(rows, limit))
     }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::dialect::{Assignment, Dialect, assign};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, End, Grant, HOUR, Key, Kind, Owner, Revive, Revocation, Skip, Ttl, Waiter,
+    BLOCK_SLOT, Claimant, End, Grant, HOUR, Key, Kind, ORDER_SLOT, Owner, Revive, Revocation,
+    SHARED_SLOTS, SLOTS_MAX, Skip, Ttl, Waiter,
 };
 use crate::store::RunContext;
 use crate::store::{SWEEP, WAITER_FORGOTTEN};
@@ -118,12 +119,18 @@ impl Dialect {
         self.upsert(&self.table("lock"), "lock_key,slot", &row, &changes)
     }
 
-    /// Matches the rows after a position in the primary key.
-    pub(crate) fn is_after(&self, position: Option<&(Key, u16)>) -> String {
-        position.map_or("TRUE".to_owned(), |(key, slot)| {
-            let key = self.text(key.as_str());
-            format!("lock_key>={key} AND (lock_key>{key} OR slot>{slot})")
-        })
+    /// Matches the leases and blocks after a position in the primary key. It leaves out the records,
+    /// of which there is one for each key that `--once` has ever had.
+    pub(crate) fn is_lease_after(&self, position: Option<&(Key, u16)>) -> String {
+        let shared = SHARED_SLOTS.start;
+        let is_lease = format!(
+            "(slot<{SLOTS_MAX} OR slot={BLOCK_SLOT} OR (slot>={shared} AND slot<{ORDER_SLOT}))"
+        );
+        let Some((key, slot)) = position else {
+            return is_lease;
+        };
+        let key = self.text(key.as_str());
+        format!("lock_key>={key} AND (lock_key>{key} OR slot>{slot}) AND {is_lease}")
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::fmt::Debug;
-use std::ops::Range;
 use std::time::Duration;
 
 use super::packet::{Handle, Packet, SqlClient, StatementResult};
@@ -11,10 +10,8 @@ use super::state::SqlState;
 use super::state_change::{StateChange, change_state};
 use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{
-    End, Entry, Grant, Key, LEDGER_SLOTS, Now, Query, RETIRED_SLOTS, Released, Skip, Skips,
-};
-use crate::records::{Ledger, Mark};
+use crate::lock::{End, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Released, Skip, Skips};
+use crate::records::Mark;
 use crate::schedule::{self, ScheduleState};
 use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::parts::Amendment;
@@ -142,12 +139,6 @@ impl<S: SqlStore> Records for S {
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         let query = S::Client::select_locks(&S::Client::SQL.of_keys([key]));
         read_as(&self.client().ask(query)?, Mark::read)
-    }
-
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        let Range { start, end } = LEDGER_SLOTS;
-        let query = S::Client::select_locks(&format!("slot>={start} AND slot<{end}"));
-        read_as(&self.client().ask(query)?, Ledger::key_of_page)
     }
 
     fn amend<T: Send>(

@@ -134,7 +134,7 @@ impl Transaction<'_> {
     }
 
     pub(super) fn page(&self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let which = SQL.is_after(after);
+        let which = SQL.is_lease_after(after);
         let query = format!("SELECT * FROM dblock_lock WHERE {which} ORDER BY lock_key, slot");
         let read = |row: &dyn Columns| Ok(Some((self.read(row)?.0, self.now())));
         let rows = self.scan(&query, "", limit as usize, read)?;

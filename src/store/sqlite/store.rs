@@ -18,7 +18,7 @@ use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row, Skip,
     Skips, Ttl, Waiter, rules,
 };
-use crate::records::{self, Ledger, Mark};
+use crate::records::{self, Mark};
 use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
@@ -268,10 +268,6 @@ impl Records for SqliteStore {
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         self.read(|tx| tx.rows(Some(key), Mark::read))
-    }
-
-    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
-        self.read(|tx| tx.rows(None, Ledger::key_of_page))
     }
 
     fn amend<T: Send>(

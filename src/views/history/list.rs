@@ -117,10 +117,7 @@ impl HistoryTable {
         for (entry, row) in entries.iter().zip(rows) {
             text += row;
             if self.screen.is_some() {
-                let resolution = entry
-                    .why_resolved()
-                    .map(|why| format!("by {}: {why}", at_host(&entry.claimant)));
-                for event in events(entry, details).chain(resolution) {
+                for event in events(entry, details).chain(operator_and_reason(entry)) {
                     let lines = wrapped(&plain(&format!("  {event}")), max_width(self.screen), 2);
                     text += &(lines.join("\n") + "\n");
                 }
@@ -153,6 +150,20 @@ impl HistoryTable {
     }
 }
 
+/// Says who has given a command, and why. A narrow screen has no room for that in the row.
+fn operator_and_reason(entry: &Entry) -> Option<String> {
+    let who = at_host(&entry.claimant);
+    match entry.why_resolved() {
+        Some(why) => Some(format!("by {who}: {why}")),
+        None if entry.is_by_operator() => Some(format!(
+            "{} by {who}{}",
+            entry.reason.as_ref()?,
+            note(&entry.claimant)
+        )),
+        None => None,
+    }
+}
+
 /// Returns what has happened to a run that its entry does not show.
 fn events(entry: &Entry, details: &Details) -> impl Iterator<Item = String> {
     let details = details
@@ -168,7 +179,8 @@ fn events(entry: &Entry, details: &Details) -> impl Iterator<Item = String> {
 pub(super) fn command(kind: Kind, who: &Claimant) -> String {
     match kind {
         Kind::Run => shown_command(&who.command),
-        Kind::Acquire | Kind::Block => "(dblock acquire)".to_owned(),
+        Kind::Acquire => "(dblock acquire)".to_owned(),
+        Kind::Block => String::new(),
     }
 }
 
@@ -224,7 +236,10 @@ pub(crate) fn history_line(entry: &Entry) -> String {
 
 /// Returns why the lease ended, or else the holder's note.
 pub(super) fn remark(entry: &Entry) -> Option<String> {
-    reason(entry).or_else(|| entry.claimant.note.clone())
+    match reason(entry) {
+        Some(what) if entry.kind == Kind::Block => Some(what + &note(&entry.claimant)),
+        reason => reason.or_else(|| entry.claimant.note.clone()),
+    }
 }
 
 /// Describes what keeps a key busy now, and how many attempts were skipped since its

@@ -347,9 +347,11 @@ fn step(step: &NextStep) -> Markup {
 
 fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>) -> Markup {
     let all = Failures::of(timeline);
+    let lanes = timeline.ordered().into_iter();
+    let losses = Vec::from_iter(lanes.filter_map(|(name, lane)| Some((name, lost_runs(lane)?))));
     html! {
         h2 { "What went wrong" }
-        @if all.is_empty() { p { "No failure is recorded." } }
+        @if all.is_empty() && losses.is_empty() { p { "No failure is recorded." } }
         ul class="notes" {
             @for Failures { last, sentence, .. } in all.iter().take(LIST_MAX) {
                 li class=(Glyph::of(last).style().class) {
@@ -360,11 +362,46 @@ fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>
                     @if !lines.is_empty() { pre { (lines.join("\n")) } }
                 }
             }
+            @for (name, sentence) in losses.iter().take(LIST_MAX) {
+                li class=(Glyph::Broken.style().class) { strong { (plain(name)) } ": " (sentence) }
+            }
         }
         @if all.len() > LIST_MAX {
             p { "And " (all.len() - LIST_MAX) " more, in the table of all leases." }
         }
+        @if losses.len() > LIST_MAX {
+            p { "And " (losses.len() - LIST_MAX) " more jobs with lost runs, in the timeline." }
+        }
     }
+}
+
+/// Describes what has left no entry in the history, as in an outage of the store: due times without a
+/// success, and a run that could not record its end.
+fn lost_runs(lane: &Lane<'_>) -> Option<String> {
+    let gaps = lane.gaps.iter().map(|(first, last)| {
+        if first == last {
+            format!("no success for the due time {}", dated(*first))
+        } else {
+            format!(
+                "no success for the due times from {} to {}",
+                dated(*first),
+                dated(*last)
+            )
+        }
+    });
+    let dead = lane
+        .bars
+        .iter()
+        .filter(|bar| bar.glyph == Glyph::Broken && bar.entry().is_none());
+    let dead = dead.map(|bar| {
+        let host = plain(&bar.claimant.host);
+        format!(
+            "the lease of the run of {} on {host} has expired",
+            dated(bar.from)
+        )
+    });
+    let parts = Vec::from_iter(gaps.chain(dead));
+    (!parts.is_empty()).then(|| parts.join("; "))
 }
 
 fn skipped(skips: &[Skips]) -> Markup {

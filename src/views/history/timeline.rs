@@ -165,6 +165,8 @@ pub(super) struct Lane<'a> {
     pub skips: Vec<&'a Skips>,
     /// Due times without a success. Those too close to tell apart are left out.
     pub missed: Vec<i64>,
+    /// The first and the last due time of each series of them.
+    pub gaps: Vec<(i64, i64)>,
     pub trouble: Option<Trouble>,
 }
 
@@ -216,7 +218,8 @@ impl<'a> HistoryChart<'a> {
             .filter_map(|row| Bar::of_row(row, now))
             .filter(|bar| bar.glyph != Glyph::Broken || Some(bar.to) >= since);
         let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
-        for bar in entries.iter().filter_map(Bar::of_entry).chain(current) {
+        let leases = entries.iter().filter(|entry| entry.kind != Kind::Block);
+        for bar in leases.filter_map(Bar::of_entry).chain(current) {
             let key = bar.grant.key.as_str();
             let host = &bar.claimant.host;
             match (grouping, bar.glyph) {
@@ -263,8 +266,13 @@ impl<'a> HistoryChart<'a> {
                 let times = successors(Some(first), |at| Some(next_due(at + step)));
                 let times = times.take_while(|at| *at <= last.min(self.to) && !is_open(*at));
                 let times = Vec::from_iter(times);
-                if !times.is_empty() {
+                if let Some(first) = times.first().copied() {
                     let lane = self.lanes.entry(schedule.job.key().as_str()).or_default();
+                    let all = successors(times.last().copied(), |at| Some(next_due(*at)));
+                    let last = all
+                        .take_while(|at| *at <= last.min(self.to) && !is_open(*at))
+                        .last();
+                    lane.gaps.push((first, last.unwrap_or(first)));
                     lane.missed.extend(times);
                 }
             }

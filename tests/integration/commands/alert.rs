@@ -25,7 +25,7 @@ on_fleets_with_one_clock!(
     reminder_comes_after_a_day_and_a_healed_miss_is_told,
     a_failure_that_is_mended_within_a_long_grace_is_not_told,
     maintenance_is_two_messages_that_page_nobody,
-    gc_removes_only_receivers_that_have_long_been_unused,
+    no_miss_is_told_again_after_gc,
 );
 
 /// The tests share some servers, so each watches only its own keys.
@@ -249,29 +249,17 @@ fn maintenance_is_two_messages_that_page_nobody(fleet: &Fleet) {
     assert_eq!(told, [vec!["trouble info"], vec![], vec![], end]);
 }
 
-fn gc_removes_only_receivers_that_have_long_been_unused(fleet: &Fleet) {
+fn no_miss_is_told_again_after_gc(fleet: &Fleet) {
     let monthly = "--every '0 2 1 * *'";
-    let is_told = |name: &str| {
-        let output = fleet.alert(&format!("--name {name}")).code(0);
-        output.text().contains("MISSED")
-    };
-    let removed = || {
-        let gc = fleet.dblock("gc --keep 1d -v").code(0);
-        gc.told().contains("unused recipients of alerts: 1")
-    };
     assert!(fleet.at("01-01 02:00").runs(monthly));
     assert!(fleet.at("03-01 02:00").runs(monthly));
-    assert!(is_told("kept") && is_told("gone"));
-    // Without news, nothing shows whether they are in use.
+    assert_eq!(fleet.changes(), ["missed warning"]);
     for month in 4..=7 {
         assert!(fleet.at(&format!("0{month}-01 02:00+02")).runs(monthly));
     }
-    assert!(!removed());
-
-    fleet.at("08-02 12:00+02");
-    assert!(!is_told("kept"));
-    assert!(removed());
-    assert!(!is_told("kept") && is_told("gone"));
+    fleet.at("08-01 02:00+02").fails(monthly);
+    fleet.dblock("gc --keep 1d").code(0);
+    assert_eq!(fleet.changes(), ["trouble critical"]);
 }
 
 fn reminder_comes_after_a_day_and_a_healed_miss_is_told(fleet: &Fleet) {

@@ -1,10 +1,12 @@
 //! `dblock block` and `unblock` for a maintenance window.
 
-use crate::support::fleet::{Fleet, on_every_fleet};
+use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet};
+use crate::support::wait;
 
 on_every_fleet!(
     a_pattern_blocks_the_known_keys_and_shortens_no_block,
-    cron_mails_a_block_with_an_end_once
+    cron_mails_a_block_with_an_end_once,
+    wait_returns_when_the_job_has_ended_or_names_it,
 );
 
 fn cron_mails_a_block_with_an_end_once(fleet: &Fleet) {
@@ -55,5 +57,111 @@ fn a_key_and_a_pattern_exclude_each_other() {
     for command in ["block", "unblock"] {
         fleet.dblock(command).code(64);
         fleet.dblock(&format!("{command} k --match 'k*'")).code(64);
+    }
+}
+
+fn wait_returns_when_the_job_has_ended_or_names_it(fleet: &Fleet) {
+    let gate = fleet.store.gate();
+    let mut job = fleet.cron("", &format!("echo $$; {}", gate.wait()));
+    job.job();
+    let in_vain = fleet.dblock("block $K --for 1h --wait 1s -q").code(75);
+    in_vain.says(&[&fleet.key, "has been held", "the block stays"]);
+
+    let block = fleet
+        .shell("dblock block --match \"$K*\" --for 2h --wait 5m")
+        .start();
+    wait::until("the block", || {
+        wait::check(block.facts().contains("still held"), block.facts())
+    });
+    block.assert_running();
+    gate.open();
+    block.wait().code(0);
+    job.wait().code(0);
+    fleet.cron("", "true").wait().code(75);
+}
+
+#[test]
+fn wait_fails_if_the_block_ends_first_and_does_not_wait_for_its_own_job() {
+    let fleet = Fleet::embedded();
+    fleet.dblock("acquire --key $K --ttl 1h").code(0);
+    fleet
+        .dblock("block $K --for 1s --wait 5m")
+        .code(75)
+        .says(&["the block has ended"]);
+    fleet
+        .dblock("run --key deploy --pass-credentials -- dblock block deploy --for 1h --wait 5m")
+        .code(0);
+}
+
+#[test]
+fn a_block_names_the_runs_that_it_only_puts_off() {
+    let fleet = Fleet::embedded();
+    assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
+    fleet.at("01-04 20:00");
+    let put_off = fleet.dblock("block $K --for 8h").code(0);
+    put_off.says(&["Tue 02:00", "only put off", "--for 19h", "dblock resolve"]);
+    fleet
+        .dblock("block --match '*' --for 9h")
+        .code(0)
+        .says(&["Tue 02:00", "only put off"]);
+    for length in ["1h", "19h"] {
+        fleet
+            .dblock(&format!("block $K --for {length}"))
+            .code(0)
+            .one_line(&["is blocked until"]);
+    }
+}
+
+#[test]
+fn the_history_says_who_has_blocked_unblocked_and_retired_a_key() {
+    for fleet in [Fleet::embedded(), Fleet::on_server(), Fleet::postgres()] {
+        assert!(fleet.runs("--every 1d"));
+        let metrics = || {
+            let metrics = fleet.dblock("metrics $K").code(0);
+            let of_runs = metrics
+                .text()
+                .lines()
+                .filter(|line| line.starts_with("dblock_last_"));
+            Vec::from_iter(of_runs.map(str::to_owned))
+        };
+        let before = metrics();
+        assert!(
+            before
+                .concat()
+                .contains("dblock_last_success_duration_seconds{"),
+            "{before:?}"
+        );
+        for (host, command) in [
+            ("a", "block $K --for 2h --reason disks"),
+            ("b", "unblock $K"),
+            ("c", "retire $K"),
+        ] {
+            fleet
+                .shell_on(host, &format!("dblock {command}"))
+                .run()
+                .code(0);
+        }
+        let history = fleet.dblock("history $K").code(0);
+        let rows = Vec::from_iter(history.text().lines().skip(2));
+        for (row, words) in rows.iter().zip([
+            ["@a", "blocked for 2h (disks)"],
+            ["@b", "unblocked"],
+            ["@c", "retired"],
+        ]) {
+            assert!(words.iter().all(|word| row.contains(word)), "{history:?}");
+        }
+        assert!(rows.len() >= 3, "{history:?}");
+        assert_eq!(metrics(), before);
+    }
+}
+
+#[test]
+fn a_misspelt_key_stays_unknown_however_often_it_is_blocked() {
+    let fleet = Fleet::embedded();
+    for _ in 0..2 {
+        fleet
+            .dblock("block reprot")
+            .code(0)
+            .one_line(&["this key is unknown"]);
     }
 }

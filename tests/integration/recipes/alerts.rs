@@ -108,6 +108,9 @@ fn slack() {
     let (output, request, body) = slack.serve(host.call(&line), "200 OK");
     output.code(0).quiet().stdout("");
     assert_eq!(request, "POST /services/YOUR/WEBHOOK/PATH HTTP/1.1");
+    for option in ["unfurl_links", "unfurl_media", "mrkdwn"] {
+        assert_eq!(body[option], false, "{body}");
+    }
     let text = body["text"].as_str().expect("a text");
     assert!(text.starts_with("report: FAILING."), "{text}");
     assert!(
@@ -283,7 +286,7 @@ fn prometheus() {
     let successes = |text: &str| {
         let lines = text
             .lines()
-            .filter(|line| line.contains("dblock_last_success"));
+            .filter(|line| line.contains("dblock_last_success_timestamp"));
         Vec::from_iter(lines.map(str::to_owned))
     };
     assert_eq!(successes(&down), successes(&up));

@@ -241,8 +241,7 @@ impl Call {
             );
         }
         for name in ["home", "tmp"] {
-            let left = fs::read_dir(self.scratch.path(name)).expect("the directory is there");
-            let left: Vec<_> = left.flatten().map(|entry| entry.file_name()).collect();
+            let left = leftovers(&self.scratch.path(name));
             assert!(
                 left.is_empty(),
                 "{left:?} is left behind in {name}: {facts}"
@@ -381,4 +380,16 @@ impl Output {
         let value = serde_json::from_slice(&self.stdout);
         value.unwrap_or_else(|error| panic!("no JSON ({error}): {}", self.facts))
     }
+}
+
+/// Returns what is in a directory, apart from the files in which dblock remembers an outage, and in which
+/// an alert line keeps its memory.
+fn leftovers(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).expect("the directory is there");
+    let of_entry = |entry: fs::DirEntry| match &*entry.file_name().to_string_lossy() {
+        ".local" | "state" | "dblock" if entry.path().is_dir() => leftovers(&entry.path()),
+        name if name.contains("-memory-") || name.starts_with("dblock-outage-") => Vec::new(),
+        _ => vec![entry.path()],
+    };
+    entries.flatten().flat_map(of_entry).collect()
 }

@@ -1,6 +1,7 @@
 //! Hosts with one scheduled job. Their clocks are set to 2021, in which 8 January is a Friday.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use jiff::Timestamp;
 
@@ -14,6 +15,7 @@ use super::store::TestStore;
 use super::zookeeper::ZooKeeper;
 use super::{PASSWORD, PASSWORD_VARIABLE, wait};
 
+pub(crate) const BERLIN: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
 pub(crate) const NIGHTLY: &str = "--every '0 2 * * *'";
 
 /// Returns the option for a daily job that, by the real clock, was due about twelve hours ago.
@@ -130,7 +132,11 @@ impl<'server> Fleet<'server> {
     /// Sets the clock to a day and a time, which is in winter unless it ends with `+02`.
     pub(crate) fn at(&self, time: &str) -> &Self {
         let offset = if time.contains('+') { "" } else { "+01" };
-        let moment: Timestamp = format!("2021-{time}{offset}").parse().expect(time);
+        self.at_moment(format!("2021-{time}{offset}").parse().expect(time))
+    }
+
+    /// Sets the clock to a second after a moment, when cron has started its jobs.
+    pub(crate) fn at_moment(&self, moment: Timestamp) -> &Self {
         self.clock.set_to(moment.as_second() + 1);
         self
     }
@@ -149,8 +155,7 @@ impl<'server> Fleet<'server> {
         } else {
             call
         };
-        self.clock
-            .on_the_host_of(call.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3"))
+        self.clock.on_the_host_of(call.env("TZ", BERLIN))
     }
 
     pub(crate) fn dblock(&self, words: &str) -> Output {
@@ -216,6 +221,22 @@ impl<'server> Fleet<'server> {
             .collect()
     }
 
+    /// Returns a command on a host that has its own name, and keeps its files between commands.
+    pub(crate) fn shell_on(&self, host: &str, command: &str) -> Dblock {
+        let named = format!("unshare -ru sh -c 'hostname {host} && exec \"$@\"' - {command}");
+        self.shell(&named)
+            .env("XDG_STATE_HOME", self.store.file(host))
+    }
+
+    /// Starts the alert line of a host. [`Change::all_in`] reads what it has told.
+    pub(crate) fn alert_on(&self, host: &str) -> Running {
+        self.shell_on(
+            host,
+            r#"dblock alert --command 'jq -c . "$DBLOCK_JSON_FILE"'"#,
+        )
+        .start()
+    }
+
     pub(crate) fn wait_for_waiters(&self, count: usize) {
         wait::until("the hosts to wait", || {
             let rows = self.dblock("status --json $K").json();
@@ -228,4 +249,42 @@ impl<'server> Fleet<'server> {
 #[track_caller]
 pub(crate) fn ran(host: Running) -> bool {
     host.wait().code(0).quiet().text() == "ran\n"
+}
+
+/// One change in a message of `dblock alert`.
+#[derive(Debug)]
+pub(crate) struct Change {
+    /// Its event, its severity, and its key if it has one.
+    pub(crate) kind: String,
+    pub(crate) summary: String,
+    /// The text of the whole message.
+    pub(crate) message: String,
+}
+
+impl Change {
+    /// Waits for an alert line, which may wait a minute for its store. Returns its messages.
+    #[track_caller]
+    pub(crate) fn all_in(alert: Running) -> Vec<Vec<Self>> {
+        let output = alert.wait_within(Duration::from_secs(180)).code(0);
+        let message = |line: &str| {
+            let message: serde_json::Value = serde_json::from_str(line).expect(line);
+            let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
+            let change = |change: &serde_json::Value| Self {
+                kind: ["event", "severity", "key"]
+                    .map(|name| text(&change[name]))
+                    .join(" ")
+                    .trim_end()
+                    .to_owned(),
+                summary: text(&change["summary"]),
+                message: text(&message["text"]),
+            };
+            message["changes"]
+                .as_array()
+                .expect("changes")
+                .iter()
+                .map(change)
+                .collect()
+        };
+        output.told().lines().map(message).collect()
+    }
 }

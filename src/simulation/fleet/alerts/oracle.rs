@@ -43,6 +43,14 @@ pub(super) fn judge(plan: &Plan, outcome: &Outcome) -> Vec<String> {
         let ends_its_stories = stories(alone).is_ok() && !plan.alert_meets_job;
         // Nor does it warn of a slow run within its grace before that becomes critical.
         let warnings = usize::from(incident.mishap == Mishap::Hangs);
+        if incident.mishap == Mishap::StoreIsAway
+            && ends_its_stories
+            && messages.len() > alone.len()
+        {
+            broken.push(format!(
+                "{incident:?}: {messages:?} by this version, {alone:?} by 0.2.1"
+            ));
+        }
         if ends_its_stories && mixed.len() > alone.len() + warnings {
             broken.push(format!(
                 "{incident:?}: {mixed:?} by both versions, {alone:?} by 0.2.1"
@@ -141,7 +149,11 @@ fn judge_incident(
             let is_noisy = messages.windows(5).any(is_too_many);
             is_noisy.then_some("there are more than four messages in a day")
         }
-        // Only the gap that it leaves may show it.
+        // Such a job recovers by itself, and only the gap that it leaves is told.
+        Mishap::StoreIsAway if plan.period <= HOUR && incident.minutes.len() >= 5 => {
+            (!stories.is_empty() || messages.len() > 1)
+                .then_some("the end of an outage is a trouble")
+        }
         Mishap::StoreIsAway => (stories.len() > 1).then_some("it has several beginnings"),
         _ => {
             let must_be_seen =

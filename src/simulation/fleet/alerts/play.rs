@@ -111,7 +111,17 @@ impl Player<'_> {
             }
         }
         let is_store_away = incident.is_some_and(|it| it.mishap == Mishap::StoreIsAway);
-        if minute.is_multiple_of(ALERT_EVERY) && !is_store_away {
+        if minute.is_multiple_of(ALERT_EVERY) && is_store_away {
+            let Outcome {
+                current,
+                unreliable,
+                mixed,
+                ..
+            } = &mut self.outcome;
+            for receiver in [current, unreliable, mixed] {
+                receiver.miss_store(HostTime::from_unix_millis(time(minute, 0)));
+            }
+        } else if minute.is_multiple_of(ALERT_EVERY) {
             let second = if self.plan.alert_meets_job { 2 } else { 30 };
             self.advance_to(time(minute, second));
             self.alert(minute);
@@ -199,7 +209,12 @@ impl Player<'_> {
         });
         if is_blocked || self.run.is_some() {
             self.refused_at = Some(StoreTime::from_unix_millis(now));
-            if !self.check_in(due, Stage::Refused).remarks.is_block_reported && is_blocked {
+            if !self
+                .check_in(due, Stage::Refused)
+                .remarks
+                .is_obstacle_reported
+                && is_blocked
+            {
                 self.outcome.mail.push(minute);
             }
             return false;

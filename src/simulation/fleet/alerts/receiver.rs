@@ -3,11 +3,12 @@
 use super::earlier;
 use super::message::{Event, Message};
 use super::plan::HOUR;
-use crate::health::{AlertSeverity, Notice, Overview, updates_for};
+use crate::health::{AlertSeverity, HostMemory, Notice, Overview, updates_for};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::Ledger;
 use crate::simulation::world::key;
+use crate::system::moment::HostTime;
 
 /// The dblock of the host that gets the ledger's lock.
 #[derive(Clone, Copy)]
@@ -21,6 +22,9 @@ pub(super) enum Version {
 #[derive(Default)]
 pub(super) struct Receiver {
     rows: Rows,
+    /// The files of its host with the current version.
+    memory: HostMemory,
+    away_since: Option<HostTime>,
     pub messages: Vec<Message>,
 }
 
@@ -32,13 +36,24 @@ impl Receiver {
         minute % (17 * HOUR) < Self::DOWN_FOR
     }
 
+    /// Notes a start that cannot reach the store.
+    pub(super) fn miss_store(&mut self, now: HostTime) {
+        self.away_since.get_or_insert(now);
+    }
+
     pub(super) fn alert(&mut self, version: Version, overview: &Overview, minute: u32, now: Now) {
         let own_key = Key::from_store("receiver".into());
         let mut ledger = Ledger::read(std::slice::from_ref(&self.rows));
         let mut known = ledger.entries();
+        // Also if the other host gets the lock, this one has started.
+        let time = now.store_time();
+        self.memory
+            .observe(overview, &known, self.away_since.take(), time);
+        self.memory.last_report = Some(time);
         let (entry, events, severity) = match version {
             Version::Current | Version::CurrentButFails => {
-                let Some(update) = updates_for(&own_key, &known, overview, now.store_time()).pop()
+                let Some(update) =
+                    updates_for(&own_key, &known, overview, &self.memory, time).pop()
                 else {
                     return;
                 };

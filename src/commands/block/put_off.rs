@@ -1,0 +1,74 @@
+//! Names the runs that a block does not prevent, because their hosts are still waiting when it ends.
+
+use std::time::Duration;
+
+use crate::commands::session::Session;
+use crate::lock::Key;
+use crate::output::text::{moment_in_zone, some_of};
+use crate::output::{Suggester, duration_word, on_key};
+use crate::schedule::ScheduleState;
+use crate::system::moment::StoreTime;
+
+/// Prints a line about the due times that a block of these sorted keys only puts off. This is a
+/// hint, so an error yields none.
+pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Duration>) {
+    let Some(length) = length else { return };
+    let only_key = if let [key] = keys { Some(*key) } else { None };
+    let mut put_off = Vec::new();
+    for mut state in session
+        .ask(|store| store.logbooks(only_key))
+        .unwrap_or_default()
+    {
+        let key = state.job.key().clone();
+        if keys.binary_search(&&key).is_err() {
+            continue;
+        }
+        if state.job.due_at() <= state.job.now {
+            let rows = session.rows(&key).unwrap_or_default();
+            state.job.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
+        }
+        put_off.extend(
+            state
+                .put_off_until(state.job.now + length)
+                .map(|due| (due, state)),
+        );
+    }
+    put_off.sort_by_key(|(due, state)| (*due, state.job.key().clone()));
+    let line = match &put_off[..] {
+        [] => return,
+        [(due, state)] if only_key.is_some() => format!(
+            "its run of {} is only put off, and starts when the block ends; to drop it, block with --for {}, \
+             or run '{} --reason TEXT' once it is due",
+            moment_in_zone(*due, state.job.now),
+            duration_word(length_that_drops(*due, state)),
+            on_key("resolve", state.job.key())
+        ),
+        runs => {
+            let name = |(due, state): &(StoreTime, ScheduleState)| {
+                format!(
+                    "{} of {}",
+                    state.job.key(),
+                    moment_in_zone(*due, state.job.now)
+                )
+            };
+            format!(
+                "these runs are only put off, and start when the block ends: {}; to drop one, run '{}' once it is due",
+                some_of(&Vec::from_iter(runs.iter().map(name))),
+                Suggester::current().command("resolve KEY --reason TEXT")
+            )
+        }
+    };
+    session.console.notice(&line);
+}
+
+/// Returns a round length for a block that ends after the hosts have given up, and before the next due time.
+fn length_that_drops(due: StoreTime, state: &ScheduleState) -> Duration {
+    let end_of_wait = state.job.end_of_wait(due);
+    let margin = end_of_wait.since(due).as_secs() / 4;
+    let unit = [3600, 60]
+        .into_iter()
+        .find(|unit| *unit <= margin)
+        .unwrap_or(1);
+    let shortest = end_of_wait.since(state.job.now).as_secs();
+    Duration::from_secs((shortest.div_ceil(unit) + 1) * unit)
+}

@@ -1,0 +1,65 @@
+//! `dblock block --wait`: waits until the jobs that were running have ended.
+
+use std::time::Duration;
+
+use anyhow::Error;
+
+use crate::commands::listing::{RowFilter, each_row};
+use crate::commands::session::Session;
+use crate::config;
+use crate::exit::{Exit, Status};
+use crate::lock::{Holder, Key, State};
+use crate::output;
+use crate::system::clock;
+
+const POLL: Duration = Duration::from_millis(500);
+
+/// Waits until none of these sorted keys is held. A grant looks for a block after its commit, so a job
+/// that is not among the rows cannot start any more.
+pub(super) fn until_free(
+    session: &mut Session,
+    keys: &[&Key],
+    limit: Duration,
+) -> Result<Exit, Error> {
+    let console = session.console;
+    let give_up = clock::now() + limit;
+    // A deployment that runs under dblock would wait for itself.
+    let outers = config::outer_leases().unwrap_or_default();
+    let is_own = |row: &Holder| outers.iter().any(|outer| outer.owner == row.grant.owner);
+    let filter = match keys {
+        [key] => RowFilter::of_keys(vec![(*key).clone()]),
+        _ => RowFilter::default(),
+    };
+    loop {
+        let (mut holders, mut blocks) = (Vec::new(), 0);
+        each_row(session, &filter, |row| {
+            if keys.binary_search(&&row.grant.key).is_err() {
+                return;
+            }
+            if row.state == State::Blocked {
+                blocks += 1;
+            } else if row.state.is_live() && !is_own(&row) {
+                holders.push(row);
+            }
+        })?;
+        let is_blocked = blocks == keys.len();
+        if holders.is_empty() && is_blocked {
+            return Ok(Exit::SUCCESS);
+        }
+        if !is_blocked || clock::now() >= give_up {
+            for rows in holders.chunk_by(|a, b| a.grant.key == b.grant.key) {
+                console.warn(&output::held_by(&rows[0].grant.key, rows));
+            }
+            console.warn(&if is_blocked {
+                format!(
+                    "gave up waiting after {}; the block stays",
+                    output::rough(limit)
+                )
+            } else {
+                "gave up waiting, because the block has ended; jobs can start again".to_owned()
+            });
+            return Ok(Status::Busy.into());
+        }
+        clock::pause(POLL.min(give_up - clock::now()));
+    }
+}

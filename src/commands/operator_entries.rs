@@ -1,0 +1,46 @@
+//! What `block`, `unblock`, `retire` and `resolve` add to the history.
+//!
+//! The last two end a key's trouble that way. Hosts of earlier versions have to see that too, or their
+//! alerts would bring the trouble back. So an expired lease moves to the history, as with `gc`, and a
+//! further entry follows the failures.
+
+use anyhow::Error;
+
+use super::session::Session;
+use crate::lock::{End, Ends, Entry, Grant, Key, Owner, Query, State, Token};
+use crate::store;
+
+/// Moves the expired leases of a key to the history. Returns whether there were any.
+pub(super) fn clear_expired(session: &mut Session, key: &Key) -> Result<bool, Error> {
+    let mut expired = session.rows(key)?;
+    expired.retain(|row| row.state == State::Expired);
+    for row in &expired {
+        session.give_back(&row.grant, End::Dropped, Entry::given_back(row).as_ref())?;
+    }
+    Ok(!expired.is_empty())
+}
+
+/// Adds an entry after a key's last one, even within the same millisecond. `make` gets the grant of
+/// that one, because every version takes the token of the last entry for that of the last lease.
+pub(super) fn record_next(
+    session: &mut Session,
+    key: &Key,
+    make: impl FnOnce(&Grant) -> Entry,
+) -> Result<(), Error> {
+    let last = session
+        .optional(|store| store.history(&Query::last(key, Ends::All)))?
+        .pop();
+    let no_grant = Grant {
+        key: key.clone(),
+        slot: 0,
+        owner: Owner::generate(),
+        token: Token(0),
+    };
+    let mut entry = make(last.as_ref().map_or(&no_grant, |last| &last.grant));
+    if let Some(last_end) = last.and_then(|last| last.ended_at) {
+        let times = session.ask(|store| store::amend(store, key, |_, now| now.store_time()))?;
+        let now = times.last().map(|now| now.unix_millis());
+        entry.ended_at = now.max(Some(last_end.saturating_add(1)));
+    }
+    session.optional(|store| store.record(&entry))
+}

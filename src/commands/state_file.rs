@@ -1,0 +1,64 @@
+//! A small file in which this host remembers something that the store cannot, because it is away.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::geteuid;
+
+use super::destination::exchange;
+use crate::config;
+
+pub(super) struct StateFile {
+    /// Where it may be, the best place first.
+    paths: Vec<PathBuf>,
+}
+
+impl StateFile {
+    /// Returns the file about the first of the `subjects`. It is also looked for under the others.
+    /// The names are a stored format.
+    pub(super) fn about(prefix: &str, host: &str, subjects: &[String]) -> Self {
+        let mut paths = Vec::new();
+        for subject in subjects {
+            // Several hosts may share a home directory.
+            let place = format!("{host} {} {subject}", geteuid());
+            let name = format!("{prefix}-{:08x}", crc32fast::hash(place.as_bytes()));
+            let directories = config::state_directories().into_iter();
+            paths.extend(directories.map(|directory| directory.join(&name)));
+        }
+        Self { paths }
+    }
+
+    /// Returns what `parse` makes of the first copy that it accepts.
+    pub(super) fn read<T>(&self, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+        self.paths.iter().find_map(|path| {
+            // In a shared directory, another user's file must not silence this one's messages.
+            let facts = fs::symlink_metadata(path).ok()?;
+            let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
+            if !is_own {
+                return None;
+            }
+            parse(fs::read_to_string(path).ok()?.trim())
+        })
+    }
+
+    /// Returns whether the line could be written anywhere.
+    pub(super) fn write(&self, line: &str) -> bool {
+        let write = |path: &Path| {
+            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            exchange(path, &format!("{line}\n"))
+        };
+        self.paths.iter().any(|path| {
+            // On a full disk, the old copy would hide the one in the next place.
+            write(path)
+                .inspect_err(|_| drop(fs::remove_file(path)))
+                .is_ok()
+        })
+    }
+
+    pub(super) fn remove(&self) {
+        for path in &self.paths {
+            fs::remove_file(path).ok();
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! What an alert line remembers on its host, because the store cannot: when the store was away, which
+//! maintenance was announced, and the last success of each scheduled job.
+//!
+//! The JSON is a stored format. A line without it knows no causes, and takes each trouble at face value.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::outage::Outage;
+use super::restore::{Restore, SeenSuccess};
+use crate::health::overview::Overview;
+use crate::lock::Key;
+use crate::records::LedgerEntry;
+use crate::system::moment::{HostTime, StoreTime};
+
+/// How much later than its end a run may appear in the history.
+const LATE_ENTRY: Duration = Duration::from_secs(600);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HostMemory {
+    /// When the line last found that its receiver knew everything.
+    pub last_report: Option<StoreTime>,
+    /// Until when all jobs that the line watches were blocked, when it last looked.
+    pub maintenance_end: Option<HostTime>,
+    /// Whether the present outage has been told only as a part of that maintenance.
+    pub is_outage_planned: bool,
+    /// The last outage that has ended.
+    outage: Option<Outage>,
+    successes: BTreeMap<String, SeenSuccess>,
+}
+
+/// What may explain the trouble of one key.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Causes<'a> {
+    pub outage: Option<&'a Outage>,
+    pub restore: Option<Restore<'a>>,
+}
+
+impl HostMemory {
+    /// Notes what the store shows now. `away_since` is the beginning of an outage that ends with this.
+    pub(crate) fn observe(
+        &mut self,
+        overview: &Overview,
+        known: &BTreeMap<Key, LedgerEntry>,
+        away_since: Option<HostTime>,
+        now: StoreTime,
+    ) {
+        if let (Some(noticed), Some(last_seen)) = (away_since, self.last_report) {
+            let outage = Outage::new(overview, known, (last_seen, noticed), now);
+            self.outage = Some(outage.joined_to(self.outage.take()));
+        }
+        // A job without a schedule has been retired, and is forgotten.
+        let mut before = std::mem::take(&mut self.successes);
+        for state in &overview.schedules {
+            let key = state.job.key();
+            let seen = SeenSuccess::after(before.remove(key.as_str()), state, known.get(key));
+            self.successes
+                .extend(seen.map(|seen| (key.to_string(), seen)));
+        }
+    }
+
+    /// Returns how far back a failure may lie that the receiver does not know of.
+    pub(crate) fn unreported_time(&self, now: StoreTime) -> Duration {
+        match self.last_report {
+            Some(reported) if reported <= now => now.since(reported) + LATE_ENTRY,
+            // The store's clock may have been set back.
+            _ => Duration::MAX,
+        }
+    }
+
+    /// Returns the keys whose jobs the last outage has kept from running, or has stopped.
+    pub(crate) fn jobs_of_outage(&self) -> Vec<&str> {
+        self.outage.iter().flat_map(Outage::jobs).collect()
+    }
+
+    pub(super) fn causes(&self, key: &Key, entry: &LedgerEntry) -> Causes<'_> {
+        let seen_here = self
+            .successes
+            .get(key.as_str())
+            .and_then(SeenSuccess::restore);
+        Causes {
+            outage: self.outage.as_ref(),
+            restore: seen_here.or(entry.story.restore_noticed.map(Restore::seen_elsewhere)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_format_stays() {
+        let text = concat!(
+            r#"{"last_report":1,"maintenance_end":2,"is_outage_planned":true,"#,
+            r#""outage":{"last_seen":3,"noticed":4,"ended":5,"jobs":["a"]},"#,
+            r#""successes":{"a":{"at":6,"host":"web-1","last_miss":7,"lost_since":8}}}"#
+        );
+        let memory: HostMemory = serde_json::from_str(text).expect("JSON");
+        assert_eq!(serde_json::to_string(&memory).expect("JSON"), text);
+    }
+}

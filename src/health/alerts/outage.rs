@@ -1,0 +1,167 @@
+//! What an outage of the store explains, once it is over.
+//!
+//! The receiver knows of the outage. So a job that is about to recover by itself is left alone, and its
+//! lost due times are told afterwards. Only a job that needs a person becomes a trouble.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::health::diagnosis::Diagnosis;
+use crate::health::facts::Facts;
+use crate::health::overview::Overview;
+use crate::health::suggestions::Rerun;
+use crate::health::trouble::Trouble;
+use crate::lock::{Holder, Key, Kind, State};
+use crate::output::text::moment_in_zone;
+use crate::records::journal::Missed;
+use crate::records::{Ledger, LedgerEntry};
+use crate::system::moment::{HostTime, StoreTime};
+
+/// How long a job may take to run again by itself.
+const RECOVERY: Duration = Duration::from_secs(3600);
+
+/// The start of a line and that of `dblock alert` may race at the beginning of an outage.
+const SAME_MINUTE: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Outage {
+    /// When the line last used the store before it. The outage began between this and `noticed`.
+    last_seen: StoreTime,
+    noticed: HostTime,
+    /// When the line could use the store again.
+    ended: StoreTime,
+    /// The keys whose jobs it has kept from running, or has stopped.
+    jobs: BTreeSet<String>,
+}
+
+impl Outage {
+    /// Looks at the keys when the store is back.
+    pub(super) fn new(
+        overview: &Overview,
+        known: &BTreeMap<Key, LedgerEntry>,
+        (last_seen, noticed): (StoreTime, HostTime),
+        now: StoreTime,
+    ) -> Self {
+        let mut outage = Self {
+            last_seen: last_seen - SAME_MINUTE,
+            noticed,
+            ended: now,
+            jobs: BTreeSet::new(),
+        };
+        for key in overview.keys() {
+            let facts = overview.facts(key);
+            let was_well = known.get(key).is_none_or(|entry| entry.trouble.is_none());
+            let is_stopped = was_well && outage.has_stopped_a_run(facts);
+            // During maintenance, the job would not have run anyway.
+            let is_held_up = outage.lost_due_time(facts).is_some() && !overview.is_blocked(key);
+            if (is_stopped || is_held_up) && !Ledger::is_key(key) {
+                outage.jobs.insert(key.to_string());
+            }
+        }
+        outage
+    }
+
+    /// Two outages are one if the jobs have had no time to recover between them.
+    pub(super) fn joined_to(mut self, earlier: Option<Self>) -> Self {
+        if let Some(earlier) = earlier.filter(|it| self.last_seen.since(it.ended) < RECOVERY) {
+            self.last_seen = earlier.last_seen;
+            self.noticed = earlier.noticed;
+            self.jobs.extend(earlier.jobs);
+        }
+        self
+    }
+
+    pub(super) fn jobs(&self) -> impl Iterator<Item = &str> {
+        self.jobs.iter().map(String::as_str)
+    }
+
+    /// Returns the last due time within the outage, if the job has had no success since.
+    fn lost_due_time(&self, facts: Facts<'_>) -> Option<StoreTime> {
+        let due = facts.schedule?.job.open_due_time_before(self.ended)?;
+        (due >= self.last_seen).then_some(due)
+    }
+
+    /// Returns whether a run that began before the end of the outage has lost its lease.
+    fn has_stopped_a_run(&self, facts: Facts<'_>) -> bool {
+        let began_before_end = |began: Option<StoreTime>| began.is_some_and(|at| at <= self.ended);
+        let is_silent = |row: &Holder| match row.state {
+            State::Expired => true,
+            State::Held => !row.is_running(),
+            State::Revoked | State::Closing | State::Done | State::Blocked => false,
+        };
+        let mut runs = facts.rows.iter().filter(|row| row.kind == Kind::Run);
+        let recorded = facts.past.last.as_ref().filter(|run| run.ending.is_loss());
+        runs.any(|run| is_silent(run) && began_before_end(run.grant_time()))
+            || recorded.is_some_and(|run| {
+                began_before_end(run.grant_time()) && run.end_time() >= Some(self.last_seen)
+            })
+    }
+
+    /// Returns whether the outage is the reason for a diagnosis.
+    pub(super) fn explains(&self, kind: Trouble, facts: Facts<'_>) -> bool {
+        if !self.jobs.contains(facts.key.as_str()) || facts.has_missed_its_chance_after(self.ended)
+        {
+            return false;
+        }
+        match kind {
+            Trouble::HostDied | Trouble::Failing => self.has_stopped_a_run(facts),
+            Trouble::NotTried | Trouble::Late => {
+                self.lost_due_time(facts).is_some() || self.has_stopped_a_run(facts)
+            }
+            Trouble::Stuck | Trouble::Mismatch | Trouble::Blocked | Trouble::Missed => false,
+        }
+    }
+
+    /// Returns whether the job may yet run without anybody's help.
+    pub(super) fn may_recover(&self, facts: Facts<'_>) -> bool {
+        if facts.rows.iter().any(Holder::is_running) {
+            return true;
+        }
+        let Some(job) = facts.schedule.map(|state| &state.job) else {
+            return false;
+        };
+        // A person has to look at what such a run had done.
+        if facts.host_of_only_run().is_some() {
+            return false;
+        }
+        let Some(due) = job.open_due_time_before(self.ended) else {
+            return false;
+        };
+        let is_due_again_soon = job.next_due(due).since(self.ended) <= RECOVERY;
+        let may_be_waiting = self.ended <= job.end_of_wait(due);
+        is_due_again_soon || (may_be_waiting && job.now.since(self.ended) < RECOVERY)
+    }
+
+    /// Returns the diagnosis of a job that needs a person, with the outage as its cause.
+    pub(super) fn restate(&self, diagnosis: &Diagnosis, facts: Facts<'_>) -> Diagnosis {
+        let outage = self.describe(facts.now);
+        match self.lost_due_time(facts) {
+            Some(due) if diagnosis.kind == Trouble::NotTried => {
+                let headline = format!("it was due at {}, but {outage}", facts.time(due));
+                Rerun::as_before(facts.last_runner()).diagnosis(facts, diagnosis.kind, &headline)
+            }
+            _ => Diagnosis {
+                headline: format!("{}; {outage}", diagnosis.headline),
+                ..diagnosis.clone()
+            },
+        }
+    }
+
+    /// Returns whether the outage has cost a job some of these due times.
+    pub(super) fn explains_gap(&self, key: &Key, gap: Missed) -> bool {
+        // The due time of a run that it has stopped lies before it.
+        let was_held_up = gap.last >= self.last_seen || self.jobs.contains(key.as_str());
+        was_held_up && gap.first <= self.ended
+    }
+
+    pub(super) fn describe(&self, now: HostTime) -> String {
+        let (from, to) = (
+            moment_in_zone(self.noticed, now),
+            moment_in_zone(self.ended, now),
+        );
+        format!("the store was away from about {from} to {to}")
+    }
+}

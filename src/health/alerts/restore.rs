@@ -1,0 +1,148 @@
+//! Notices that the store has gone back in time, as after a restore or a failover that has lost
+//! commits: this host has seen a success that the store no longer has.
+//!
+//! The job then looks overdue, although it has run. Only a person knows whether its results were
+//! lost too, so nothing here suggests running it again.
+
+use serde::{Deserialize, Serialize};
+
+use crate::health::diagnosis::{Diagnosis, FollowUp, NextStep};
+use crate::health::facts::Facts;
+use crate::health::trouble::Trouble;
+use crate::lock::State;
+use crate::output::sentences::missed_times;
+use crate::records::LedgerEntry;
+use crate::records::journal::Missed;
+use crate::schedule::ScheduleState;
+use crate::system::moment::StoreTime;
+
+const QUESTION: &str = "find out whether the job's results were lost too";
+
+/// The last success of a job that this host has seen.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct SeenSuccess {
+    at: StoreTime,
+    host: String,
+    /// The last due time that had been missed by then.
+    last_miss: StoreTime,
+    /// When the store was first found not to have it.
+    lost_since: Option<StoreTime>,
+}
+
+impl SeenSuccess {
+    /// Returns what to remember of a job now. A lost success stays until the receiver has heard of the
+    /// due times that seem missed because of it, or a person has resolved the job.
+    pub(super) fn after(
+        before: Option<Self>,
+        state: &ScheduleState,
+        told: Option<&LedgerEntry>,
+    ) -> Option<Self> {
+        if let Some(mut seen) = before {
+            let told_miss = told.and_then(|entry| entry.missed).map(|(last, _)| last);
+            let known_miss = seen.last_miss.max(told_miss.unwrap_or_default());
+            if state.has_lost_success(seen.at, known_miss) {
+                seen.lost_since.get_or_insert(state.job.now);
+                return Some(seen);
+            }
+        }
+        let (host, at) = state.job.last_success()?;
+        Some(Self {
+            at,
+            host: host.to_owned(),
+            last_miss: state.missed().unwrap_or_default().last,
+            lost_since: None,
+        })
+    }
+
+    pub(super) fn restore(&self) -> Option<Restore<'_>> {
+        Some(Restore {
+            noticed: self.lost_since?,
+            success: Some(self),
+        })
+    }
+}
+
+/// The store has lost a success of one job.
+#[derive(Clone, Copy)]
+pub(super) struct Restore<'a> {
+    pub noticed: StoreTime,
+    /// `None` if only another host has seen it.
+    success: Option<&'a SeenSuccess>,
+}
+
+impl Restore<'_> {
+    pub(super) fn seen_elsewhere(noticed: StoreTime) -> Self {
+        Self {
+            noticed,
+            success: None,
+        }
+    }
+
+    /// Returns whether a diagnosis comes from the store's old state, and not from anything since.
+    pub(super) fn explains(&self, kind: Trouble, facts: Facts<'_>) -> bool {
+        let Some(job) = facts.schedule.map(|state| &state.job) else {
+            return false;
+        };
+        let is_new =
+            |at: Option<StoreTime>| at > Some(self.success.map_or(self.noticed, |run| run.at));
+        let mut expired = facts.rows.iter().filter(|row| row.state == State::Expired);
+        let failed_run = facts.past.last.as_ref().filter(|run| run.failed());
+        let has_failed_since = is_new(job.failed_at())
+            || expired.any(|run| is_new(run.grant_time()))
+            || failed_run.is_some_and(|run| is_new(run.grant_time()));
+        let lacks_success = match kind {
+            Trouble::HostDied | Trouble::NotTried | Trouble::Failing | Trouble::Late => true,
+            Trouble::Stuck | Trouble::Mismatch | Trouble::Blocked | Trouble::Missed => false,
+        };
+        let is_settled = job.was_ever_settled() && is_new(Some(job.since()));
+        lacks_success
+            && !has_failed_since
+            && !is_settled
+            && !facts.has_missed_its_chance_after(self.noticed)
+    }
+
+    /// Returns the warning. It keeps the `kind` that every other host gives the trouble.
+    pub(super) fn diagnosis(&self, kind: Trouble, facts: Facts<'_>) -> Diagnosis {
+        let mut headline = self.describe(facts);
+        let next_due = self.success.zip(facts.schedule).and_then(|(run, state)| {
+            state
+                .job
+                .was_due_after(run.at)
+                .then(|| state.job.next_due(run.at))
+        });
+        if let Some(due) = next_due {
+            headline += &format!(
+                "; nobody knows whether it has run since, as it was due to at {}",
+                facts.time(due)
+            );
+        }
+        let resolve = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
+        let resolve = FollowUp::new("then", "to end this warning", NextStep::Command(resolve));
+        Diagnosis::new(kind, &headline, QUESTION)
+            .and(resolve)
+            .mild_if(true)
+    }
+
+    /// Describes due times that only seem missed, if these are such.
+    pub(super) fn diagnosis_of_gap(&self, gap: Missed, facts: Facts<'_>) -> Option<Diagnosis> {
+        let times = missed_times(gap, facts.now);
+        let headline = format!(
+            "{}. It runs again, and the store has no success {times}",
+            self.describe(facts)
+        );
+        (gap.first <= self.noticed).then(|| Diagnosis::new(Trouble::Missed, &headline, QUESTION))
+    }
+
+    fn describe(&self, facts: Facts<'_>) -> String {
+        let success = match self.success {
+            Some(run) => format!(
+                "the job's success at {} on {}",
+                facts.time(run.at),
+                run.host
+            ),
+            None => "a success of the job".to_owned(),
+        };
+        format!("the store has gone back in time, as after a restore, and has lost {success}")
+    }
+}

@@ -1,0 +1,112 @@
+//! Notices an interval job that keeps running too soon.
+//!
+//! A success covers only half an interval. So a weekly line with `--every 14d` runs every week, and no
+//! start is ever skipped.
+//!
+//! The verdict is stored by listing the early starts as dropped. Earlier versions then find that the
+//! starts do not fit `--every`, and so do not report a recovery from it.
+
+use std::time::Duration;
+
+use super::evidence::{Advice, Observer};
+use super::remarks::Mismatch;
+use crate::records::journal::DueRecord;
+use crate::schedule::decision::due::Due;
+use crate::system::moment::HostTime;
+
+/// How many runs in a row have to be early. Fewer may be hosts that take over from each other.
+const IN_A_ROW: usize = 3;
+
+impl Observer<'_> {
+    pub(super) fn check_for_early_runs(&mut self, due: &Due) {
+        if !due.is_interval() || due.catches_up {
+            return;
+        }
+        let Some(last) = self.job.journal.position(due) else {
+            return;
+        };
+        let Some(first) = last.checked_sub(IN_A_ROW) else {
+            return;
+        };
+        let records = &mut self.job.journal.dues[first..=last];
+        let soonest = due
+            .period()
+            .saturating_sub(due.grace().max(due.period() / 4));
+        let is_early = |pair: &[DueRecord]| {
+            let is_by_scheduler = pair.iter().all(|it| !it.manual && it.skew == 0);
+            let apart = pair[1].stamp.at.since(pair[0].stamp.at);
+            is_by_scheduler && pair[0].done && pair[0].has_interval(due.period()) && apart < soonest
+        };
+        // Starts that really were dropped already say that the job is started too often.
+        let has_dropped_starts = records
+            .iter()
+            .any(|it| it.skipped_starts().next().is_some());
+        if has_dropped_starts || !records.windows(2).all(is_early) {
+            return;
+        }
+        for record in &mut records[IN_A_ROW - 1..] {
+            record.dropped = vec![record.started()];
+        }
+    }
+}
+
+impl Advice<'_> {
+    /// Returns the mismatch in its own words, if the latest run was found to be early.
+    pub(super) fn early_runs(&self) -> Option<Mismatch> {
+        let records = &self.job.journal.dues;
+        let mut last_two = records.iter().rev().take(2);
+        let is_early = |record: &DueRecord| record.done && record.dropped == [record.started()];
+        if self.job.calendar.is_some() || !last_two.any(is_early) {
+            return None;
+        }
+        let recent = &records[records.len().saturating_sub(IN_A_ROW)..];
+        Some(Mismatch::TooOften {
+            interval: self.job.interval(),
+            runs: recent.iter().map(DueRecord::started).collect(),
+        })
+    }
+}
+
+impl DueRecord {
+    /// Returns the starts that ran nothing.
+    pub(super) fn skipped_starts(&self) -> impl Iterator<Item = HostTime> {
+        self.dropped
+            .iter()
+            .copied()
+            .filter(|at| *at != self.started())
+    }
+
+    /// A stamp reaches halfway to the next due time.
+    fn has_interval(&self, interval: Duration) -> bool {
+        self.stamp.until == self.stamp.at + interval / 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, interval};
+
+    /// Runs a job with an interval of an hour, and returns whether it has a mismatch after each run.
+    fn mismatches(minutes: &[u32]) -> Vec<bool> {
+        let mut key = TestKey::default();
+        let run = |minute: &u32| {
+            key.run(&interval(*minute), 0);
+            let mismatch = key.state(*minute).advice().mismatch();
+            matches!(mismatch, Some(Mismatch::TooOften { .. }))
+        };
+        minutes.iter().map(run).collect()
+    }
+
+    #[test]
+    fn the_third_early_run_in_a_row_is_a_mismatch_until_one_is_on_time() {
+        let found = mismatches(&[60, 91, 122, 153, 184, 244]);
+        assert_eq!(found, [false, false, false, true, true, false]);
+    }
+
+    #[test]
+    fn runs_that_are_early_now_and_then_or_by_less_than_a_quarter_are_fine() {
+        assert_eq!(mismatches(&[60, 91, 122, 182, 213, 244]), [false; 6]);
+        assert_eq!(mismatches(&[60, 106, 152, 198, 244]), [false; 5]);
+    }
+}

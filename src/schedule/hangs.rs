@@ -1,0 +1,70 @@
+//! A run that hangs turns away every start on every host. One of them says so to cron, once a day.
+
+use super::decision::due::Due;
+use super::state::ScheduleState;
+use crate::lock::Holder;
+use crate::records::coverage::HangReport;
+
+impl ScheduleState {
+    /// Forgets the report of a run that has ended.
+    pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
+        let still_hangs = |report: &HangReport| {
+            let mut leases = holders.iter().filter(|row| row.state.is_live());
+            leases.any(|row| row.grant.token.0 == report.token)
+        };
+        self.coverage.hang = self.coverage.hang.filter(still_hangs);
+    }
+
+    /// Returns whether another start has lately reported the run that makes this one give up. If none
+    /// has, this one is recorded as doing so.
+    pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
+        let Some(run) = holders.iter().find(|row| row.is_running()) else {
+            return false;
+        };
+        let recent = self
+            .coverage
+            .hang
+            .filter(|report| !due.is_a_day_after(report.started));
+        let report = recent.unwrap_or(HangReport {
+            token: run.grant.token.0,
+            reporter: due.id,
+            started: due.started,
+        });
+        self.coverage.hang = Some(report);
+        // A repeated call finds its own start recorded, and gets the same answer again.
+        report.reporter != due.id
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::schedule::Stage;
+    use crate::schedule::fixtures::{TestKey, hourly, now};
+
+    /// Returns whether a start that gives up says so, while the holder of the key renews its lease.
+    fn reports(key: &mut TestKey, id: i64, minute: u32) -> bool {
+        let run = key.rows.get_mut(&0).expect("a lease");
+        run.expires_at = now(minute).clock + 30_000;
+        run.ttl = std::time::Duration::from_secs(30);
+        let mut due = hourly(minute);
+        due.id = id;
+        let answer = key.check_in(&due, Stage::Refused, minute);
+        answer.skip_reason.is_none() && !answer.remarks.is_obstacle_reported
+    }
+
+    #[test]
+    fn one_start_reports_a_hung_run_and_one_more_each_day() {
+        let mut key = TestKey::with_successes(&[60]);
+        key.hold(120);
+        assert_eq!(
+            [1, 1, 2].map(|id| reports(&mut key, id, 180)),
+            [true, true, false]
+        );
+        let hours = (4..60).filter(|hour| reports(&mut key, (*hour).into(), hour * 60));
+        assert_eq!(Vec::from_iter(hours), [27, 51]);
+
+        key.rows.remove(&0);
+        key.arrive(&hourly(3600));
+        assert_eq!(key.state(3600).coverage.hang, None);
+    }
+}

@@ -1,0 +1,435 @@
+//! One incident is one message: what `dblock alert` and cron's mail make of maintenance, an outage
+//! and a restore.
+
+use std::fs;
+use std::path::PathBuf;
+
+use crate::support::faketime::FalseClock;
+use crate::support::fleet::{Change, Fleet, NIGHTLY, ran};
+use crate::support::proxy::Proxy;
+use crate::support::redis::Redis;
+use crate::support::server::Server;
+use crate::support::store::TestStore;
+
+const QUARTERLY: &str = "--every '*/15 * * * *'";
+const NOTHING: [&str; 0] = [];
+
+/// Hosts whose lock file can be taken away and restored. Unlike with a server, the alert line does not
+/// wait a minute for that.
+struct Site(Fleet<'static>);
+
+impl Site {
+    fn new() -> Self {
+        let mut fleet = Fleet::embedded();
+        "job".clone_into(&mut fleet.key);
+        Self(fleet)
+    }
+
+    fn file(&self) -> PathBuf {
+        self.0.url.strip_prefix("sqlite:").expect("a file").into()
+    }
+
+    /// Returns the names of the files that make up the store, and of their copies.
+    fn parts(&self) -> [[String; 2]; 3] {
+        let file = self.file().display().to_string();
+        ["", "-wal", "-shm"].map(|part| [format!("{file}{part}"), format!("{file}.dump{part}")])
+    }
+
+    fn dump(&self) {
+        for [file, copy] in self.parts() {
+            fs::remove_file(&copy).ok();
+            fs::copy(file, copy).ok();
+        }
+    }
+
+    fn restore(&self) {
+        for [file, copy] in self.parts() {
+            fs::remove_file(&file).ok();
+            fs::copy(copy, file).ok();
+        }
+    }
+
+    /// Makes the store unusable until the next [`Self::restore`].
+    fn take_store_away(&self) {
+        self.dump();
+        for [file, _] in self.parts() {
+            fs::remove_file(file).ok();
+        }
+        fs::write(self.file(), "not a database ".repeat(100)).expect("a file");
+    }
+
+    #[track_caller]
+    fn run(&self, time: &str, line: &str) {
+        assert!(self.0.at(time).runs(line));
+    }
+
+    #[track_caller]
+    fn changes_on(&self, host: &str, time: &str) -> Vec<Change> {
+        Change::all_in(self.0.at(time).alert_on(host))
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    #[track_caller]
+    fn kinds(&self, time: &str) -> Vec<String> {
+        self.changes_on("web-1", time)
+            .into_iter()
+            .map(|it| it.kind)
+            .collect()
+    }
+
+    /// Returns the one change of a message, which has this kind.
+    #[track_caller]
+    fn only(&self, time: &str, kind: &str) -> Change {
+        let mut changes = self.changes_on("web-1", time);
+        assert_eq!(
+            Vec::from_iter(changes.iter().map(|it| &it.kind)),
+            [kind],
+            "{changes:?}"
+        );
+        changes.remove(0)
+    }
+
+    /// Plays an outage that the alert line sees begin, and leaves it to tell of the end.
+    #[track_caller]
+    fn outage(&self, before: &str, noticed: &str) {
+        assert_eq!(self.kinds(before), NOTHING);
+        self.take_store_away();
+        self.only(noticed, "store-down critical");
+        self.restore();
+    }
+}
+
+#[track_caller]
+fn assert_says(text: &str, wanted: &[&str], unwanted: &[&str]) {
+    assert!(wanted.iter().all(|words| text.contains(words)), "{text}");
+    assert!(!unwanted.iter().any(|words| text.contains(words)), "{text}");
+}
+
+#[test]
+fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.0
+        .at("01-04 10:00")
+        .dblock("block --match '*' --for 1h")
+        .code(0);
+    assert_eq!(site.kinds("01-04 10:00"), NOTHING);
+    site.take_store_away();
+    let planned = site.only("01-04 10:05", "store-down info");
+    assert_says(&planned.message, &["maintenance until"], &["doctor"]);
+    assert_eq!(site.kinds("01-04 10:55"), NOTHING);
+    let overdue = site.only("01-04 11:05", "store-down critical");
+    assert_says(&overdue.summary, &["since 10:05", "has ended at"], &[]);
+    assert_eq!(site.kinds("01-04 11:10"), NOTHING);
+    site.restore();
+    site.only("01-04 11:15", "store-up info");
+}
+
+#[test]
+fn an_outage_pages_unless_every_job_in_use_was_blocked_with_an_end() {
+    for commands in [
+        &["block job"][..],
+        &["block job --for 1h", "run --key other --every 1d true"],
+        &["block job --for 1h", "run --key other true"],
+        &["block job --for 1h", "unblock job"],
+    ] {
+        let site = Site::new();
+        site.run("01-04 02:00", NIGHTLY);
+        for command in commands {
+            site.0.dblock(command).code(0);
+        }
+        site.outage("01-04 02:05", "01-04 02:10");
+    }
+}
+
+#[test]
+fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_told_once() {
+    let site = Site::new();
+    site.run("01-04 01:00", QUARTERLY);
+    site.outage("01-04 01:01", "01-04 01:05");
+    let end = site.only("01-04 01:40", "store-up info");
+    assert_says(&end.summary, &["has held up job"], &[]);
+    site.run("01-04 01:45", QUARTERLY);
+    let missed = site.only("01-04 01:50", "missed warning job");
+    assert_says(&missed.summary, &["2 due times", "the store was away"], &[]);
+    assert_eq!(site.kinds("01-04 01:55"), NOTHING);
+
+    let later = site.only("01-04 02:05", "trouble critical job");
+    assert_says(
+        &later.message,
+        &["cron is running", "--declare"],
+        &["was away"],
+    );
+}
+
+#[test]
+fn a_job_that_does_not_recover_from_an_outage_is_a_trouble_of_its_own() {
+    let site = Site::new();
+    site.run("01-04 01:00", QUARTERLY);
+    site.outage("01-04 01:01", "01-04 01:05");
+    site.only("01-04 01:40", "store-up info");
+    assert_eq!(site.kinds("01-04 01:45"), NOTHING);
+    let trouble = site.only("01-04 01:50", "trouble critical job");
+    assert_says(&trouble.message, &["cron is running"], &[]);
+}
+
+#[test]
+fn a_nightly_job_gets_an_hour_if_its_hosts_may_still_be_waiting() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.outage("01-05 01:50", "01-05 01:55");
+    site.only("01-05 05:00", "store-up info");
+    assert_eq!(site.kinds("01-05 05:55"), NOTHING);
+    let trouble = site.only("01-05 06:05", "trouble critical job");
+    assert_says(
+        &trouble.message,
+        &["due at 02:00", "the store was away", "dblock run"],
+        &["cron"],
+    );
+}
+
+#[test]
+fn a_job_whose_hosts_have_given_up_needs_a_person_at_once() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.outage("01-05 01:50", "01-05 01:55");
+    let changes = site.changes_on("web-1", "01-05 15:00");
+    assert_eq!(
+        Vec::from_iter(changes.iter().map(|it| &it.kind)),
+        ["store-up info", "trouble critical job"]
+    );
+    assert_says(&changes[1].summary, &["the store was away"], &[]);
+}
+
+#[test]
+fn an_outage_excuses_no_job_that_was_due_before_it() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.outage("01-05 02:30", "01-05 02:35");
+    let changes = site.changes_on("web-1", "01-05 04:00");
+    assert_says(
+        &changes[1].message,
+        &["NOT TRIED", "cron is running"],
+        &["was away", "held up"],
+    );
+}
+
+/// Returns a site whose store has lost the success of the second night.
+fn restored_site() -> Site {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.dump();
+    site.run("01-05 02:00", NIGHTLY);
+    assert_eq!(site.kinds("01-05 02:05"), NOTHING);
+    site.restore();
+    site
+}
+
+#[test]
+fn a_lost_success_is_a_warning_without_a_rerun_that_resolve_ends() {
+    let site = restored_site();
+    let warning = site.only("01-05 10:00", "trouble warning job");
+    assert_says(
+        &warning.message,
+        &[
+            "gone back in time",
+            "02:00",
+            "results were lost",
+            "dblock resolve job",
+        ],
+        &["dblock run", "cron"],
+    );
+    assert_eq!(site.changes_on("new-host", "01-05 10:05").len(), 0);
+    site.0.dblock("resolve job --reason 'it had run'").code(0);
+    site.only("01-05 10:10", "recovered info job");
+    site.run("01-06 02:00", NIGHTLY);
+    assert_eq!(site.kinds("01-06 02:05"), NOTHING);
+}
+
+#[test]
+fn a_restore_hides_no_later_trouble() {
+    let site = restored_site();
+    site.only("01-05 10:00", "trouble warning job");
+    let missed_again = site.only("01-06 03:05", "trouble critical job");
+    assert_says(&missed_again.message, &["cron is running"], &[]);
+
+    let site = restored_site();
+    site.only("01-05 10:00", "trouble warning job");
+    site.0.cron(NIGHTLY, "exit 3").wait().code(3);
+    assert_says(
+        &site.only("01-05 10:05", "trouble critical job").summary,
+        &["FAILING"],
+        &[],
+    );
+}
+
+#[test]
+fn due_times_that_only_seem_missed_after_a_restore_are_told_as_that() {
+    let site = restored_site();
+    site.run("01-06 02:00", NIGHTLY);
+    let missed = site.only("01-06 02:05", "missed warning job");
+    assert_says(
+        &missed.message,
+        &["gone back in time", "results were lost"],
+        &["made up for"],
+    );
+
+    site.run("01-08 02:00", NIGHTLY);
+    assert_says(
+        &site.only("01-08 02:05", "missed warning job").message,
+        &["made up for"],
+        &["back in time"],
+    );
+}
+
+#[test]
+fn a_host_without_a_memory_takes_a_restore_for_a_job_that_was_not_tried() {
+    let changes = restored_site().changes_on("new-host", "01-05 10:00");
+    assert_eq!(changes[0].kind, "trouble critical job");
+}
+
+#[test]
+fn cron_mails_an_outage_once_a_day_for_each_job_and_host() {
+    let server = Redis::start(&[]);
+    let proxy = Proxy::start(server.port());
+    let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
+    let is_mailed = |time, host, key| {
+        let line = format!(
+            "dblock run --key {key} --every '* * * * *' --wait 3s --connect-timeout 1s --on-failure 'echo hook' true"
+        );
+        let output = fleet.at(time).shell_on(host, &line).run().code(69);
+        assert!(output.told().ends_with("hook\n"), "{output:?}");
+        output.told().contains("did not run here")
+    };
+    proxy.refuse();
+    assert!(is_mailed("01-04 02:00", "web-1", "a"));
+    assert!(is_mailed("01-04 02:00", "web-1", "b"));
+    assert!(is_mailed("01-04 02:00", "web-2", "a"));
+    assert!(!is_mailed("01-05 01:00", "web-1", "a"));
+    assert!(is_mailed("01-05 02:05", "web-1", "a"));
+
+    proxy.pass();
+    fleet
+        .shell_on("web-1", "dblock run --key a --every 1h true")
+        .run()
+        .code(0);
+    proxy.refuse();
+    assert!(is_mailed("01-05 03:00", "web-1", "a"));
+}
+
+#[test]
+fn cron_mails_a_hung_job_once_a_day_from_one_host() {
+    let clock = FalseClock::new();
+    let server = Server::start_under(&clock, "UTC");
+    let fleet = Fleet::under(clock, TestStore::on(&server));
+    let line = "--every '* * * * *' --ttl 30d --wait 3s";
+    assert!(fleet.at("01-04 02:00").runs("--every '* * * * *'"));
+    let gate = fleet.store.gate();
+    let mut hung = fleet.at("01-04 02:01").cron(
+        "--every '* * * * *' --ttl 30d",
+        &format!("echo $$; {}", gate.wait()),
+    );
+    hung.job();
+    let mails = |time| {
+        let hosts = [(); 3].map(|()| fleet.at(time).cron(line, "true"));
+        hosts
+            .map(|host| host.wait().code(75).told().lines().count())
+            .iter()
+            .sum::<usize>()
+    };
+    assert_eq!(
+        ["01-04 03:00", "01-04 04:00", "01-05 03:05"].map(mails),
+        [1, 0, 1]
+    );
+    gate.open();
+    hung.wait().code(0);
+}
+
+#[test]
+fn a_weekly_line_with_an_interval_of_two_weeks_is_a_mismatch() {
+    let clock = FalseClock::new();
+    let server = Server::start_under(&clock, "UTC");
+    let fleet = Fleet::under(clock, TestStore::on(&server));
+    let mut told = Vec::new();
+    for monday in [
+        "01-04 09:00",
+        "01-11 09:01",
+        "01-18 09:02",
+        "01-25 09:03",
+        "02-01 09:04",
+    ] {
+        assert!(ran(fleet.at(monday).cron("--every 14d", "echo ran")));
+        told.push(fleet.alerts().concat());
+    }
+    assert_eq!(told[..3], [""; 3]);
+    assert_says(
+        &told[3],
+        &["trouble warning MISMATCH", "more often than every 14d"],
+        &[],
+    );
+    assert_says(&told[4], &["reminder warning"], &[]);
+}
+
+#[test]
+fn a_second_command_under_a_monthly_key_is_told_at_once() {
+    let fleet = Fleet::embedded();
+    let bill = |tenant| {
+        fleet
+            .dblock(&format!("run --key $K --every '0 3 1 * *' echo {tenant}"))
+            .code(0)
+    };
+    fleet.at("02-01 03:00");
+    bill("north").stdout("north\n").quiet();
+    fleet.at("02-01 03:10");
+    bill("south").stdout("").one_line(&["two different jobs"]);
+    assert_says(&fleet.alerts().concat(), &["MISMATCH"], &[]);
+}
+
+#[test]
+fn an_alert_neither_asks_about_old_keys_nor_reads_them() {
+    let server = Server::start();
+    let fleet = Fleet::on(TestStore::on(&server));
+    let traffic = || {
+        let bytes =
+            || ["Bytes_received", "Bytes_sent"].map(|name| server.status(name).expect(name));
+        let before = bytes();
+        fleet.dblock("alert").code(0).quiet().stdout("");
+        let after = bytes();
+        [after[0] - before[0], after[1] - before[1]]
+    };
+    let empty = traffic();
+    let migrate = "sh -c 'for n in $(seq 60); do dblock run --once --key migrate-$n true; done'";
+    fleet.shell(migrate).run().code(0);
+    let full = traffic();
+    assert!(
+        full[0] <= empty[0] * 5 / 4 && full[1] <= empty[1] * 5 / 4,
+        "{empty:?} {full:?}"
+    );
+}
+
+#[test]
+fn a_job_without_a_schedule_is_reported_whenever_it_has_failed_since_the_last_alert() {
+    let site = Site::new();
+    site.0.at("01-04 02:00").cron("", "exit 3").wait().code(3);
+    assert_eq!(site.kinds("01-04 02:05"), NOTHING);
+    site.0.at("01-05 02:00").cron("", "exit 3").wait().code(3);
+    site.only("01-07 02:00", "trouble critical job");
+    site.run("01-08 02:00", "");
+    site.only("01-10 02:00", "recovered info job");
+}
+
+#[test]
+fn the_page_lists_the_runs_that_an_outage_has_cost() {
+    let site = Site::new();
+    site.run("01-04 01:00", QUARTERLY);
+    site.run("01-04 01:45", QUARTERLY);
+    site.only("01-04 01:50", "missed warning job");
+    let page = site.0.dblock("history --html /dev/stdout").code(0);
+    assert_says(
+        page.text(),
+        &["no success for the due times from", "01:15", "01:30"],
+        &["No failure is recorded"],
+    );
+}
