@@ -35,6 +35,11 @@ pub(super) fn timing_one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixt
                     let grant = match store.acquire(&request("k", long())) {
                         Ok(Acquired::Granted(grant)) => grant,
                         Ok(Acquired::Busy(_)) | Err(StoreError::Transient(_)) => continue,
+                        // A cluster may have rolled back a part of the attempt.
+                        Ok(Acquired::Contested(grant, _)) => {
+                            release_with_retries(store.as_mut(), &grant);
+                            continue;
+                        }
                         other => panic!("{other:?}"),
                     };
                     assert_promise!(!held.swap(true, Ordering::SeqCst), "two hold the key");
