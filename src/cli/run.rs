@@ -93,6 +93,9 @@ pub(crate) struct RunOptions {
     /// With --every and crontab fields, never start the job a second time for one due time, even after a crash
     #[arg(long, help_heading = "Lock")]
     pub at_most_once: bool,
+    /// With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER
+    #[arg(long, value_name = "HOST,...", help_heading = "Lock")]
+    pub prefer: Option<String>,
     /// Whether `timeout` is only a default from the settings.
     #[arg(skip)]
     pub has_default_timeout: bool,

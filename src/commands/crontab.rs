@@ -5,7 +5,7 @@
 //! | `filter.rs`, `check.rs`, `install.rs` | the three forms of the command |
 //! | `input.rs`, `options.rs`, `machine.rs` | what they all work with |
 //! | `declare.rs` | the declaration of the jobs |
-//! | `dialogue.rs` | the questions of `--install` |
+//! | `installer.rs`, `dialogue.rs` | the steps of `--install`, and its questions |
 //! | `survey.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
 //! | `target.rs` | how it replaces a crontab |
 
@@ -16,6 +16,7 @@ mod dialogue;
 mod filter;
 mod input;
 mod install;
+mod installer;
 pub(super) mod machine;
 mod options;
 mod survey;

@@ -39,6 +39,7 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     let mut others = vec![this_host];
     others.extend(checks::jobs(&jobs.troubles()));
     others.extend(checks::suspicions(&jobs.schedules));
+    others.extend(checks::absent_favourites(&jobs.schedules));
     others.extend(crontab_findings(args));
     // These belong to no host. With a single one they take its name, so that the table needs no
     // column for hosts.

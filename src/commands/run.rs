@@ -31,7 +31,7 @@ use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
 use crate::masking;
-use crate::output::Console;
+use crate::output::{self, Console};
 use crate::system::clock;
 use crate::system::signals::Inherited;
 
@@ -69,6 +69,14 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         store.identity(),
         claim.key
     ));
+    if let Some(due) = &due_at_start
+        && !due.head_start_of_others().is_zero()
+    {
+        let head_start = output::exactly(due.head_start_of_others());
+        console.info(&format_args!(
+            "letting the preferred hosts go first, for {head_start}"
+        ));
+    }
     let claimant = setup.claimant.clone();
     let events = &mut setup.events;
     let due = due_at_start.as_ref();

@@ -12,12 +12,13 @@ use crate::schedule::named_zone;
 use crate::store::Field;
 
 /// The variables that dblock takes settings from, without their prefix.
-const SETTING_VARIABLES: [&str; 5] = [
+const SETTING_VARIABLES: [&str; 6] = [
     "URL",
     "PASSWORD_FILE",
     "PASSWORD_COMMAND",
     "PASSWORD",
     "CONFIG",
+    "PREFER",
 ];
 
 /// Returns advice about a command line and its environment.
@@ -102,6 +103,7 @@ fn meant_variable(suffix: &str) -> Option<&'static str> {
         |known: &&str| strsim::damerau_levenshtein(known, suffix) <= 1 + known.len() / 8;
     match suffix {
         "DSN" | "DB_URL" | "DATABASE_URL" => Some("URL"),
+        "PREFERRED" | "PREFERRED_HOST" | "PREFER_HOST" => Some("PREFER"),
         "PASS" | "PWD" => Some("PASSWORD"),
         "PASSWORD_CMD" => Some("PASSWORD_COMMAND"),
         "CONF" | "CONFIG_FILE" | "CONFIG_PATH" => Some("CONFIG"),

@@ -76,6 +76,13 @@ pub(crate) fn with_defaults(
     Ok((all.len() > args.len()).then_some(all))
 }
 
+/// Returns whether the file has a default for an option of `run` under this key.
+pub(crate) fn has_default(file: &ConfigFile, key: &Key, name: &str) -> Result<bool, ConfigError> {
+    Ok(defaults(file, &RUN, Some(key))?
+        .iter()
+        .any(|default| default.entry.name == name))
+}
+
 /// Returns the options that can have a default, by name. The others name the lock, the store
 /// or the file, or belong before the sections.
 pub(super) fn options(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {

@@ -121,6 +121,11 @@ pub(crate) fn cron_tz() -> Option<String> {
     variable("CRON_TZ")?.into_string().ok()
 }
 
+/// Returns the value of `DBLOCK_PREFER`.
+pub(crate) fn preferred_hosts() -> Option<String> {
+    variable("DBLOCK_PREFER")?.into_string().ok()
+}
+
 /// Returns the value of `TZ`.
 pub(crate) fn tz() -> Option<String> {
     variable("TZ")?.into_string().ok()

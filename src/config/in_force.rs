@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::defaults::{RUN, defaults, options};
+use super::environment::preferred_hosts;
 use super::file::ConfigFile;
 use super::{ConfigError, Settings};
 use crate::durations::FOREVER;
@@ -39,7 +40,9 @@ pub(crate) fn in_force(
     };
     let defaults = defaults(file, &RUN, key)?;
     for (name, option) in options(&RUN) {
-        if let Some(default) = defaults.iter().find(|default| default.entry.name == name) {
+        if let Some(hosts) = preferred_hosts().filter(|_| name == "prefer") {
+            rows.push(row(name, hosts, "DBLOCK_PREFER"));
+        } else if let Some(default) = defaults.iter().find(|default| default.entry.name == name) {
             rows.push(row(name, &default.entry.text, &default.entry.origin));
         } else if let [value] = option.get_default_values() {
             rows.push(row(name, value.display(), DEFAULT));

@@ -41,10 +41,10 @@ pub(crate) use caller::{
     surrounding_lease,
 };
 pub(crate) use command_lints::{command_line_lints, invisible_character};
-pub(crate) use defaults::with_defaults;
+pub(crate) use defaults::{has_default, with_defaults};
 pub(crate) use environment::{
-    cron_tz, cron_zones, has_screen, has_url_variable, mail_to, search_path, state_directories, tz,
-    wants_colors,
+    cron_tz, cron_zones, has_screen, has_url_variable, mail_to, preferred_hosts, search_path,
+    state_directories, tz, wants_colors,
 };
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::file_lints;

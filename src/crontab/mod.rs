@@ -25,10 +25,12 @@ mod read;
 mod tests;
 mod write;
 
+pub(crate) use ask::additions::Addition;
 pub(crate) use ask::answers::{Answers, Draft};
 pub(crate) use ask::changes::{ChangedLine, changed_lines};
 pub(crate) use ask::proposals::{Proposal, propose};
 pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
+pub(crate) use check::flocks::shared_flocks;
 pub(crate) use check::mistakes::check;
 pub(crate) use check::review::{missing_settings, review};
 pub(crate) use host::{CronHost, StoreSetting};
@@ -40,4 +42,4 @@ pub(crate) use read::scheduled::{ExpectedJob, expected};
 pub(crate) use read::table::{NameLookup, Table};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::remedies::Placement;
-pub(crate) use write::wrapper::{ConvertOptions, Mode};
+pub(crate) use write::wrapper::{ConvertOptions, LONG_TTL, Mode};

@@ -84,6 +84,7 @@ pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     store: "",
     has_password: |url| url.contains(":pw@"),
     mode: Mode::Filter,
+    long_ttl_lines: &[],
 };
 
 pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, LineNote> {

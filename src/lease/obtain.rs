@@ -144,8 +144,9 @@ pub(crate) fn obtain_through_outages(
     let started = turns
         .as_ref()
         .map_or_else(clock::now, |turns| turns.started);
-    if let (Some(turns), Some(due)) = (&mut turns, &wanted.due)
-        && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
+    if let Some(due) = &wanted.due
+        && let Some(sig) =
+            wait_for_first_call(due, started, turns.as_deref_mut(), events, observer)?
     {
         return Ok(Obtained {
             answer: Err(Refusal::Interrupted(sig)),
@@ -220,6 +221,27 @@ pub(crate) fn obtain_through_outages(
         due: machine.due().cloned(),
         remarks: machine.remarks().clone(),
     })
+}
+
+/// Lets the preferred hosts go first, and then takes a turn. Returns a signal that ends the attempt.
+fn wait_for_first_call(
+    due: &Due,
+    started: Tick,
+    turns: Option<&mut Turns>,
+    events: &mut Events,
+    observer: &mut impl AcquireObserver,
+) -> io::Result<Option<Sig>> {
+    let until = started + due.head_start_of_others();
+    while clock::now() < until {
+        let happened = events.wait(Some(until), None)?;
+        if let Some(sig) = happened.iter().find_map(|incoming| observer.ends(incoming)) {
+            return Ok(Some(sig));
+        }
+    }
+    match turns {
+        Some(turns) => turns.take(due, events, |incoming| observer.ends(incoming)),
+        None => Ok(None),
+    }
 }
 
 /// The delay before retrying a release.

@@ -80,7 +80,9 @@ impl Turns {
                 return Ok(Some(sig));
             }
         }
-        let give_up = clock::now() + WAIT_MAX.min(due.slack());
+        // Both waits together have to leave time for the calls.
+        let slack = due.slack().saturating_sub(due.head_start_of_others() / 2);
+        let give_up = clock::now() + WAIT_MAX.min(slack);
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {
             let until = give_up.min(clock::now() + LOOK_AGAIN);
             let happened = events.wait(Some(until), self.turnstile.bell())?;

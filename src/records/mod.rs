@@ -9,10 +9,12 @@
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
 //! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
 //! | 1000 to 59994 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
+//! | 1000 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
 
 mod codec;
+mod conversion;
 pub(crate) mod coverage;
 mod job_identity;
 pub(crate) mod journal;
@@ -28,6 +30,7 @@ mod schedule_row;
 mod stamp;
 pub(crate) mod variants;
 
+pub(crate) use conversion::Conversion;
 pub(crate) use coverage::Coverage;
 pub(crate) use job_identity::JobIdentity;
 pub(crate) use journal::Journal;

@@ -28,6 +28,18 @@ pub(crate) struct Origins {
     /// The last start that has reported that no try was left.
     #[serde(skip_serializing_if = "is_default")]
     pub out_of_tries: Option<HostTime>,
+    /// Version 0.2.2 drops this, and the next run puts it back.
+    #[serde(rename = "absent", skip_serializing_if = "is_default")]
+    pub absent_favourite: Option<AbsentFavourite>,
+}
+
+/// The first host of `--prefer`, while other hosts run the job.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct AbsentFavourite {
+    pub host: String,
+    /// The first due time in a row that another host has begun.
+    pub since: HostTime,
 }
 
 /// The digests of one start. Those of the command include the schema.

@@ -1,5 +1,5 @@
 //! What keeps a job from being started twice for one due time, and the times that it has been.
-//! A key has no such record until a line limits its tries, or a run is interrupted.
+//! A key has no such record until a line limits its tries or has `CRON_TZ`, or a run is interrupted.
 
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,10 @@ pub(crate) struct Repeats {
     /// Whether the line of the last run had `--tries` or `--at-most-once`.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
     pub is_limited: bool,
+    /// Whether the scheduler goes by the `CRON_TZ` that it passes on, once a start has shown that. If it
+    /// does, a start that would fit the host's own zone must not run the job again.
+    #[serde(rename = "obeyed", skip_serializing_if = "is_default")]
+    pub is_cron_tz_obeyed: Option<bool>,
     /// In the order of their due times.
     #[serde(skip_serializing_if = "is_default")]
     pub restarts: Vec<Restart>,

@@ -58,6 +58,7 @@ impl ScheduleState {
         if stage == Stage::Arriving {
             let record = self.job.journal.record_or_add(due);
             record.starts += u8::from(decision.takes_queue_place);
+            self.job.note_zone(due);
         }
 
         // Before a run begins, because the advice compares the start with the last run.

@@ -48,6 +48,7 @@ pub use decision::due::{Due, Every};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;
 pub(crate) use decision::overdue::is_usual;
+pub(crate) use decision::preference::Preference;
 pub use decision::skip_reason::SkipReason;
 pub(crate) use declaration::{Declarer, declare};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;

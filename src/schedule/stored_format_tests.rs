@@ -502,6 +502,7 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
             line: 2,
         }),
         other_line: Some((1, 2)),
+        absent_favourite: None,
         watch: WatchList {
             due: time(1),
             machines: vec![WatchedMachine {
@@ -611,7 +612,7 @@ fn the_coverage_has_the_longest_run_and_the_last_maintenance() {
 
 #[test]
 fn repeats_of_a_job_that_was_started_again() {
-    let text = r#"{"begun":[{"at":1799110800000,"until":1799154000000,"line":1505276350,"start":7,"host":"web-1"}],"unstarted":5,"stopped":6,"limited":true,"restarts":[{"due":1799110800000,"from":"web-1","to":"web-2","limited":true,"told":[42]}]}"#;
+    let text = r#"{"begun":[{"at":1799110800000,"until":1799154000000,"line":1505276350,"start":7,"host":"web-1"}],"unstarted":5,"stopped":6,"limited":true,"obeyed":false,"restarts":[{"due":1799110800000,"from":"web-1","to":"web-2","limited":true,"told":[42]}]}"#;
     let due = time(1_799_110_800_000);
     let repeats = Repeats {
         begun: vec![BegunRun {
@@ -622,6 +623,7 @@ fn repeats_of_a_job_that_was_started_again() {
         unstarted: 5,
         stopped: 6,
         is_limited: true,
+        is_cron_tz_obeyed: Some(false),
         restarts: vec![Restart {
             due,
             from: Some("web-1".into()),

@@ -4,6 +4,7 @@
 //! Nothing here depends on locks.
 
 pub(crate) mod account;
+pub(crate) mod attributes;
 pub mod clock;
 mod disposition;
 pub mod errors;

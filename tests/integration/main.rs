@@ -117,6 +117,7 @@ mod commands {
     mod lease;
     mod mismatches;
     mod month;
+    mod prefer;
     mod resolve;
     mod retention;
     mod retire;

@@ -28,6 +28,10 @@ pub(super) fn check(
         problems.append(&mut mentions);
         problems.sort_by_key(|note| note.line);
     }
+    // Cron would mail them after each check that has passed.
+    if problems.is_empty() && !output::is_attended() && !console.verbose {
+        mentions.clear();
+    }
     for mention in &mentions {
         console.notice(&input.describe(mention));
     }

@@ -1,13 +1,15 @@
 //! Tells the store which jobs a crontab has, and says how they relate to those that it knows.
 
 use anyhow::Error;
+use jiff::tz::TimeZone;
 
 use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
 use crate::output::on_key;
-use crate::schedule::{self, Declarer, Every, ScheduleState};
+use crate::schedule::{self, Calendar, Declarer, Every, ScheduleState};
+use crate::system::clock;
 
 /// Returns this host and a crontab on it, which has this `--prefix` and name.
 pub(super) fn declarer(prefix: Option<&str>, name: &str) -> Declarer {
@@ -43,7 +45,9 @@ pub(super) fn declare<'a>(
     let zone = config::cron_zones().pop();
     for job in jobs {
         let every = match (&job.every, &zone) {
-            (Every::Calendar(calendar), Some(zone)) => Every::Calendar(calendar.or_in(zone)),
+            (Every::Calendar(calendar), Some(zone)) => {
+                Every::Calendar(as_due_last(calendar, job, zone))
+            }
             (every, _) => every.clone(),
         };
         let key = &job.key;
@@ -52,6 +56,22 @@ pub(super) fn declare<'a>(
         session.ask(|store| store.amend(key, &rule))?;
     }
     Ok(())
+}
+
+/// Returns a job's calendar in the zone in which it is due last. Cron may ignore the crontab's `CRON_TZ`, and
+/// only the first start will show that.
+fn as_due_last(calendar: &Calendar, job: &ExpectedJob<'_>, host_zone: &TimeZone) -> Calendar {
+    let mut ignoring = calendar.clone();
+    if let Some(name) = &job.cron_tz {
+        ignoring.remove_zone(name);
+    }
+    let (ignoring, obeying) = (ignoring.or_in(host_zone), calendar.or_in(host_zone));
+    let now = clock::host_time();
+    if ignoring.next(now) > obeying.next(now) {
+        ignoring
+    } else {
+        obeying
+    }
 }
 
 /// Describes a doubt about this key.
@@ -78,7 +98,10 @@ pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str)
     match key_doubt {
         // The twin's host gets the opposite advice, so following each on its own host swaps the keys.
         KeyDoubt::Twin(_) => {
-            format!("in that case, on every host, make the commands equal, {how}")
+            let retire = on_key("retire", &job.key);
+            format!(
+                "in that case, on every host, make the commands equal, {how}; and then: {retire}"
+            )
         }
         KeyDoubt::Taken => format!("in that case {how}, on each host"),
     }
@@ -97,24 +120,22 @@ pub(super) fn other_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) -> Strin
 }
 
 /// Returns a line about each job that the crontab had at an earlier declaration, and no longer has.
-/// Those in `key_doubts` have been mentioned already.
-pub(super) fn gone(stored: &StoredJobs<'_>, key_doubts: &[KeyDoubt]) -> Vec<String> {
-    let is_mentioned = |job: &&StoredJob| key_doubts.contains(&KeyDoubt::Twin(job.key.clone()));
+/// The twins in `open_doubts` are left out, because the advice for them is to adopt their keys.
+pub(super) fn gone(stored: &StoredJobs<'_>, open_doubts: &[KeyDoubt]) -> Vec<String> {
+    let is_twin = |job: &&StoredJob| open_doubts.contains(&KeyDoubt::Twin(job.key.clone()));
     let describe = |job: &StoredJob| {
         let key = Key::from_store(job.key.clone());
+        let retire = on_key("retire", &key);
         if job.is_only_here {
-            let retire = on_key("retire", &key);
             format!(
-                "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it \
-                 is gone: {retire}"
+                "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone: {retire}"
             )
         } else {
             format!(
-                "\"{key}\" is not in this crontab, but other hosts may run it; once none does, it \
-                 becomes overdue: see REMOVING A JOB in 'man dblock-crontab'"
+                "\"{key}\" is not in this crontab, but other hosts may run it; once none does: {retire}"
             )
         }
     };
-    let gone = stored.gone().into_iter().filter(|job| !is_mentioned(job));
+    let gone = stored.gone().into_iter().filter(|job| !is_twin(job));
     gone.map(describe).collect()
 }

@@ -5,12 +5,15 @@ use std::io::{self, IsTerminal as _};
 use anyhow::Error;
 
 use crate::config::ConfigError;
-use crate::crontab::{ChangedLine, Placement, Proposal};
+use crate::crontab::{Addition, ChangedLine, LONG_TTL, Placement, Proposal};
 use crate::masking;
-use crate::output::{self, Console};
+use crate::output::{self, Console, duration_word};
 
 /// How far the text about a job is indented.
 const INDENT: usize = 2;
+
+const INTERRUPTIONS: &str = "a job that is interrupted, as when its host dies, runs again all the same; \
+    '# dblock: --at-most-once' above it prevents that, and so gives up the failover";
 
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {
@@ -142,17 +145,67 @@ impl Dialogue {
         self.show(&heading, &remarks);
     }
 
+    /// Says what dblock cannot know about a job, before the user decides.
+    pub(super) fn introduce(self) {
+        self.gap();
+        self.say("a converted job may run on another host each time");
+        self.say(
+            "so skip a job that backs up or cleans this host's own files: it has to run on every host, \
+             which '# dblock: skip' above it ensures",
+        );
+        self.say("jobs that pass files to each other need the same host: prefer one with the line DBLOCK_PREFER=HOST");
+    }
+
+    /// Returns whether all jobs shall prefer a host.
+    pub(super) fn wants_to_prefer(self, host: &str) -> Result<bool, Error> {
+        self.gap();
+        self.say(
+            "all jobs can stay on one host while that is up, as they did under cron; the other hosts need \
+             the same line for that",
+        );
+        self.choose(&format!("Prefer {host}?"), [("yes", true), ("no", false)])
+    }
+
+    /// Returns whether the jobs that are due hourly or less often shall get a long TTL.
+    pub(super) fn wants_long_ttl(self) -> Result<bool, Error> {
+        let ttl = duration_word(LONG_TTL);
+        self.gap();
+        self.say(&format!(
+            "with the default --ttl, a restart of the database kills a running job; --ttl {ttl} outlasts that, \
+             but the next host then takes over from a dead one after up to {ttl}"
+        ));
+        let question = format!("Use --ttl {ttl} for jobs that are due hourly or less often?");
+        self.choose(&question, [("yes", true), ("no", false)])
+    }
+
+    /// Returns whether the crontab shall get a line for `dblock alert`.
+    pub(super) fn wants_alerts(self) -> Result<bool, Error> {
+        self.gap();
+        self.say("with a line for 'dblock alert', cron mails you when a job fails or is missed");
+        self.choose("Add that line?", [("yes", true), ("no", false)])
+    }
+
+    /// Shows a line that will be added.
+    pub(super) fn show_addition(self, addition: &Addition) {
+        self.show(
+            &format!("new line: {}", masking::without_passwords(&addition.text)),
+            &[],
+        );
+    }
+
     /// Returns whether the next host shall run a job that has failed.
     pub(super) fn wants_reruns(self) -> Result<bool, Error> {
         self.gap();
         if !self.asks {
             self.say("a job that fails is not run again before its next time (--tries 1)");
+            self.say(INTERRUPTIONS);
             return Ok(false);
         }
         self.say(
             "cron never repeats a job that has failed. dblock can let the next host try it again, \
              which is safe only for jobs that can be run twice",
         );
+        self.say(INTERRUPTIONS);
         self.choose(
             "Rerun failed jobs on the next host?",
             [("no", false), ("yes", true)],

@@ -12,6 +12,7 @@ use anyhow::{Error, anyhow};
 
 use super::declare;
 use super::input::Input;
+use super::install::guard_against_pipe;
 use super::machine::Machine;
 use super::options::{options, program};
 use crate::cli::{self, CrontabArgs};
@@ -48,6 +49,12 @@ pub(super) fn filter(
 
 /// Prints the input of a `dblock crontab` whose command line is wrong, for the same reason.
 pub(crate) fn pass_through(args: &[OsString]) {
+    if args.iter().any(|word| word == "--install") {
+        guard_against_pipe(Console {
+            quiet: true,
+            ..Console::default()
+        });
+    }
     match file_argument(args).and_then(|path| fs::File::open(path).ok()) {
         Some(mut file) => drop(io::copy(&mut file, &mut io::stdout())),
         None => pass_standard_input(),
@@ -117,6 +124,13 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     let bytes = input.encode(&edit.text)?;
     let edited = Table::read(&edit.text, Some(table.format), &machine);
     let mut lines = Vec::from_iter(edit.notes.iter().map(|note| input.describe(note)));
+    if let Ok(edited) = &edited
+        && !args.undo
+        && edit.text != input.text
+    {
+        let flocks = crontab::shared_flocks(edited, |line| line).into_iter();
+        lines.extend(flocks.map(|note| format!("warning: {}", input.describe(&note))));
+    }
     if args.declare {
         let edited = edited.as_ref().map_err(|note| input.invalid(note))?;
         lines.extend(declare_jobs(session, args, input, edited, &machine)?);
@@ -187,8 +201,8 @@ fn declare_jobs(
             let remedy = declare::remedy(&key_doubt, job, &name);
             let note = LineNote::new(job.lines[0], format!("warning: {finding}; {remedy}"));
             lines.push(input.describe(&note));
+            key_doubts.push(key_doubt);
         }
-        key_doubts.push(key_doubt);
     }
     lines.extend(declare::gone(&stored, &key_doubts));
     Ok(lines)

@@ -1,4 +1,4 @@
-//! `dblock crontab --install`: lets the user decide about each job, and replaces the crontab.
+//! `dblock crontab --install`: replaces a crontab with the one that the user has agreed to.
 
 use std::fs::File;
 use std::io::{self, BufRead as _};
@@ -12,15 +12,14 @@ use anyhow::{Context as _, Error};
 use super::declare;
 use super::dialogue::Dialogue;
 use super::input::Input;
+use super::installer::Installer;
 use super::machine::Machine;
-use super::options::{options, program};
-use super::survey::{Stores, Survey};
-use super::target::{Target, back_up};
+use super::survey::Stores;
+use super::target::{Target, back_up, keep_copy_of_own};
 use crate::cli::CrontabArgs;
 use crate::commands::destination::screen;
 use crate::config::ConfigError;
-use crate::crontab::{self, Answers, ConvertOptions, Draft, ExpectedJob, KeyDoubt, Mode};
-use crate::crontab::{Placement, Proposal, Table};
+use crate::crontab::Launch;
 use crate::exit::Exit;
 use crate::output::screen::{max_width, wrapped};
 use crate::output::{self, Console};
@@ -48,6 +47,9 @@ pub(super) fn install(
     let target = file.map_or(Target::Own, Target::File);
     let mut outcome = None;
     let result = install_at(console, args, file, &mut outcome);
+    if outcome.is_none() || file.is_some() {
+        guard_against_pipe(console);
+    }
     let outcome = outcome.unwrap_or_else(|| UNCHANGED.to_owned());
     print_outcome(console, target, &outcome, result.is_ok())?;
     result.context(outcome)?;
@@ -74,6 +76,20 @@ fn print_outcome(
         output::print(&(lines.join("\n") + "\n"))?;
     }
     Ok(())
+}
+
+/// Keeps a copy of the caller's crontab if the output may be piped into crontab(1). That of BusyBox
+/// installs any text.
+pub(super) fn guard_against_pipe(console: Console) {
+    if is_pipe(&io::stdout())
+        && !output::can_ask()
+        && let Some(copy) = keep_copy_of_own()
+    {
+        console.notice(&format_args!(
+            "a copy of your crontab is in {}",
+            copy.display()
+        ));
+    }
 }
 
 /// Returns whether dblock stands in the middle of a pipe, and is given some text.
@@ -105,12 +121,13 @@ fn install_at(
     let mut machine = Machine::new(&args.store);
     machine.owner = input.spool_user(&machine);
     let name = input.name(&machine);
+    let table = input
+        .table(args, &machine)
+        .map_err(|note| input.invalid(&note))?;
     let installer = Installer {
         args,
-        table: input
-            .table(args, &machine)
-            .map_err(|note| input.invalid(&note))?,
         stores: Stores {
+            fallback: Launch::at_end_of(&table, &args.store),
             machine: &machine,
             declarer: declare::declarer(args.prefix.as_deref(), &name),
             console,
@@ -119,11 +136,12 @@ fn install_at(
             console,
             asks: !args.yes && output::can_ask(),
         },
+        table,
         input: &input,
         machine: &machine,
         name: &name,
     };
-    let (text, remarks) = if args.undo {
+    let plan = if args.undo {
         installer.unwrap_jobs()?
     } else {
         installer.wrap_jobs()?
@@ -132,17 +150,19 @@ fn install_at(
         let why = "there is no terminal to ask in; use --yes to take the proposals";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
-    if text != input.text {
-        installer.dialogue.confirm()?;
-        *outcome = Some(replace(target, &name, &old, &input.encode(&text)?)?);
+    if plan.text != input.text {
+        if !plan.is_confirmed {
+            installer.dialogue.confirm()?;
+        }
+        *outcome = Some(replace(target, &name, &old, &input.encode(&plan.text)?)?);
     }
     installer.dialogue.gap();
     if !args.undo {
-        let count = installer.declare(&text);
+        let count = installer.declare(&plan);
         let count = count.context("its jobs are not declared; run this again")?;
         installer.dialogue.say(&format!("jobs declared: {count}"));
     }
-    for remark in &remarks {
+    for remark in &plan.remarks {
         installer.dialogue.say(remark);
     }
     Ok(())
@@ -162,183 +182,4 @@ fn replace(target: Target<'_>, name: &str, old: &[u8], new: &[u8]) -> Result<Str
         target.outcome(),
         backup.display()
     ))
-}
-
-struct Installer<'a> {
-    args: &'a CrontabArgs,
-    input: &'a Input<'a>,
-    table: Table<'a>,
-    /// What identifies the crontab on every host.
-    name: &'a str,
-    machine: &'a Machine,
-    stores: Stores<'a>,
-    dialogue: Dialogue,
-}
-
-impl Installer<'_> {
-    /// Returns the converted crontab, and what to say once it is installed.
-    fn wrap_jobs(&self) -> Result<(String, Vec<String>), Error> {
-        // A misspelt comment, for one, was probably meant to keep a job from being converted.
-        if let Some(slip) = self.table.slips.first() {
-            return Err(self.input.invalid(slip).into());
-        }
-        let program = program()?;
-        let mut options = options(self.args, &program, Mode::Install { reruns: false })?;
-        let proposals = crontab::propose(&self.table, &options, self.machine);
-        let mut proposals = proposals.map_err(|note| self.input.invalid(&note))?;
-
-        // Nobody should answer questions for a crontab that cannot be installed.
-        let proposed = self.draft(&Answers::from_proposals(&proposals), &options)?;
-        let mut survey = self.with_jobs(&proposed.text, |jobs| self.stores.survey(jobs))?;
-        for store in &survey.stores {
-            self.dialogue.say(store);
-        }
-        for proposal in &mut proposals {
-            self.dialogue.decide(proposal)?;
-        }
-        let mut answers = Answers::from_proposals(&proposals);
-        let decided = self.draft(&answers, &options)?;
-        self.with_jobs(&decided.text, |jobs| {
-            if decided.text != proposed.text {
-                survey = self.stores.survey(jobs)?;
-            }
-            self.settle_conflicts(&survey, jobs, &decided, &proposals, &mut answers)
-        })?;
-        let gets_lock =
-            |proposal: &Proposal| proposal.is_new && proposal.placement == Placement::OneHost;
-        if proposals.iter().any(gets_lock) {
-            let reruns = self.dialogue.wants_reruns()?;
-            options.mode = Mode::Install { reruns };
-        }
-        let draft = self.draft(&answers, &options)?;
-        for change in crontab::changed_lines(&self.table, &self.read(&draft.text)?) {
-            self.dialogue.show_change(&change);
-        }
-        self.warn_of_mistakes(&draft)?;
-        Ok((draft.text, Vec::from_iter(survey.remarks)))
-    }
-
-    fn settle_conflicts(
-        &self,
-        survey: &Survey,
-        jobs: &[ExpectedJob<'_>],
-        draft: &Draft,
-        proposals: &[Proposal],
-        answers: &mut Answers,
-    ) -> Result<(), Error> {
-        for (index, key_doubt) in &survey.key_doubts {
-            let job = &jobs[*index];
-            let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
-            let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
-            let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
-            if let Some(key) = self.settle(key_doubt, job, &of_job)? {
-                for line in lines {
-                    answers.set_key(line, &key);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the key that the comments of a job are to name, if there is an answer to record.
-    fn settle(
-        &self,
-        key_doubt: &KeyDoubt,
-        job: &ExpectedJob<'_>,
-        lines: &[&Proposal],
-    ) -> Result<Option<String>, Error> {
-        let is_clash = *key_doubt == KeyDoubt::Taken;
-        // A comment that names the key is the answer about its twins.
-        let is_answered = lines.iter().any(|line| line.has_named_key);
-        if is_answered && !is_clash {
-            return Ok(None);
-        }
-        let own_key = job.key.to_string();
-        let other_key = declare::other_key(key_doubt, &job.key, self.name);
-        // Two keys lose no run, whatever the truth is. But a key that is in use stays, because the
-        // other hosts have it too.
-        let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
-        let can_change_key = !is_answered && job.is_converted;
-        let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
-        let mut clauses = vec![declare::finding(key_doubt, &job.key)];
-        if !is_open {
-            clauses.push(declare::remedy(key_doubt, job, self.name));
-        } else if is_clash {
-            clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
-        } else {
-            clauses.push("as the same job it gets that key, and needs the same command".into());
-            clauses.push("as another job it keeps its own key, and both run".into());
-        }
-        self.dialogue
-            .despite_quiet()
-            .about(lines[0].line, &lines[0].text, &clauses);
-        if !is_open {
-            return Ok(None);
-        }
-        let same_first = "  Is it the same job, or another one?";
-        let key = match key_doubt {
-            // Whoever presses Enter out of habit would get a job that runs twice.
-            KeyDoubt::Twin(_) => {
-                Dialogue::insist(same_first, [("same", &other_key), ("another", &own_key)])
-            }
-            KeyDoubt::Taken if proposes_other_key => self.dialogue.choose(
-                "  Is it another job, or the same one?",
-                [("another", &other_key), ("same", &own_key)],
-            ),
-            KeyDoubt::Taken => self
-                .dialogue
-                .choose(same_first, [("same", &own_key), ("another", &other_key)]),
-        };
-        Ok(Some(key?.clone()))
-    }
-
-    /// Shows what `--check` would fail for. The conversion has not caused it, so it stops nothing.
-    fn warn_of_mistakes(&self, draft: &Draft) -> Result<(), Error> {
-        let mistakes = crontab::check(&self.read(&draft.text)?, self.machine);
-        if !mistakes.is_empty() {
-            self.dialogue.gap();
-        }
-        for mut note in mistakes {
-            note.line = draft.original_line(note.line);
-            let mistake = self.input.describe(&note);
-            self.dialogue.say(&format!("warning: {mistake}"));
-        }
-        Ok(())
-    }
-
-    /// Returns the crontab without dblock, and what to say once it is installed.
-    fn unwrap_jobs(&self) -> Result<(String, Vec<String>), Error> {
-        let edit = crontab::undo(&self.table).map_err(|note| self.input.invalid(&note))?;
-        for note in &edit.notes {
-            self.dialogue.say(&self.input.describe(note));
-        }
-        let remark = "the store still expects these jobs; once no host runs one under its key, \
-                      'dblock retire KEY' ends that";
-        let remark = (edit.text != self.input.text).then(|| remark.to_owned());
-        Ok((edit.text, Vec::from_iter(remark)))
-    }
-
-    fn declare(&self, text: &str) -> Result<usize, Error> {
-        self.with_jobs(text, |jobs| self.stores.declare(jobs))
-    }
-
-    fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {
-        let draft = answers.apply(&self.table, options, self.machine);
-        draft.map_err(|note| self.input.invalid(&note))
-    }
-
-    fn read<'text>(&self, text: &'text str) -> Result<Table<'text>, ConfigError> {
-        let table = Table::read(text, Some(self.table.format), self.machine);
-        table.map_err(|note| self.input.invalid(&note))
-    }
-
-    /// Calls `task` with the scheduled jobs of a converted text.
-    fn with_jobs<T>(
-        &self,
-        text: &str,
-        task: impl FnOnce(&[ExpectedJob<'_>]) -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        let table = self.read(text)?;
-        task(&crontab::expected(&table).map_err(|note| self.input.invalid(&note))?)
-    }
 }

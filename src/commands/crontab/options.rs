@@ -32,5 +32,6 @@ pub(super) fn options<'a>(
         store: output::store_options(),
         has_password: masking::has_password,
         mode,
+        long_ttl_lines: &[],
     })
 }

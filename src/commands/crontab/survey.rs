@@ -14,13 +14,14 @@ use crate::commands::session::Session;
 use crate::commands::trial;
 use crate::config::{self, ConfigError};
 use crate::crontab::{
-    CronHost as _, ExpectedJob, KeyDoubt, Launch, StoreSetting, StoredJob, StoredJobs,
+    CronHost as _, ExpectedJob, KeyDoubt, LONG_TTL, Launch, StoreSetting, StoredJob, StoredJobs,
 };
 use crate::job::child;
-use crate::lock::{Grant, Query};
+use crate::lock::{Grant, Key, Query, Ttl};
 use crate::output::Console;
+use crate::records::Conversion;
 use crate::schedule::Declarer;
-use crate::store::retry;
+use crate::store::{self, Requirement, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
 
@@ -35,6 +36,8 @@ pub(super) struct Stores<'a> {
     pub machine: &'a Machine,
     pub declarer: Declarer,
     pub console: Console,
+    /// How to reach a store if no job does.
+    pub fallback: Launch<'a>,
 }
 
 /// What the stores have shown.
@@ -46,6 +49,12 @@ pub(super) struct Survey {
     pub key_doubts: Vec<(usize, KeyDoubt)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
+    /// The indices of the jobs for which a long TTL makes sense, as far as their stores and settings go.
+    pub may_get_long_ttl: BTreeSet<usize>,
+    /// Whether the settings name a preferred host.
+    pub has_preference: bool,
+    /// What has been answered for this crontab, on any host.
+    pub earlier_answers: Option<Conversion>,
 }
 
 /// What one store has shown.
@@ -56,27 +65,44 @@ struct Findings {
     known: Vec<StoredJob>,
     /// The hosts whose last run was one of a version before [`OLDEST`].
     old_hosts: Vec<String>,
+    /// The keys that have no TTL in the settings, if the store is a server that allows a long one.
+    open_to_long_ttl: BTreeSet<String>,
+    has_preference: bool,
+    answers: Option<Conversion>,
 }
 
 impl Stores<'_> {
     /// Fails unless each job could take its lock.
     pub(super) fn survey(&self, jobs: &[ExpectedJob<'_>]) -> Result<Survey, Error> {
         let mut survey = Survey::default();
-        for (launch, indices) in by_launch(jobs, self.machine) {
+        let launches = by_launch(jobs, self.machine);
+        if launches.is_empty() {
+            survey.remarks.extend(self.gone_from_fallback(jobs));
+        }
+        for (launch, indices) in launches {
             let account = self.account(launch)?;
-            let examine = |session: &mut Session| examine(session, launch, &self.declarer);
+            let keys = Vec::from_iter(indices.iter().map(|index| &jobs[*index].key));
+            let examine = |session: &mut Session| {
+                examine(session, launch, &keys, &self.declarer).map_err(with_advice_for_cron)
+            };
             let findings = as_cron(launch, &account, self.console, examine)
                 .with_context(|| format!("cron could not run the jobs of {}", account.name))?;
             survey.stores.insert(describe(&findings, &account));
             let stored = StoredJobs::new(&findings.known, jobs, self.declarer.crontab);
             let mut mentioned = Vec::new();
             for index in indices {
-                if let Some(key_doubt) = stored.key_doubt(&jobs[index]) {
-                    mentioned.push(key_doubt.clone());
+                let job = &jobs[index];
+                if findings.open_to_long_ttl.contains(job.key.as_str()) {
+                    survey.may_get_long_ttl.insert(index);
+                }
+                if let Some(key_doubt) = stored.key_doubt(job) {
+                    mentioned.extend((!job.is_named).then(|| key_doubt.clone()));
                     survey.key_doubts.push((index, key_doubt));
                 }
             }
             survey.remarks.extend(declare::gone(&stored, &mentioned));
+            survey.has_preference |= findings.has_preference;
+            survey.earlier_answers = survey.earlier_answers.or(findings.answers);
             if !findings.old_hosts.is_empty() {
                 survey.remarks.insert(format!(
                     "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
@@ -93,15 +119,38 @@ impl Stores<'_> {
         Ok(survey)
     }
 
-    /// Declares the jobs, and returns their number.
-    pub(super) fn declare(&self, jobs: &[ExpectedJob<'_>]) -> Result<usize, Error> {
+    /// Names the keys that have lost their lines, when no line is left that uses a store. Such a crontab
+    /// needs none, so an error yields nothing.
+    fn gone_from_fallback(&self, jobs: &[ExpectedJob<'_>]) -> Vec<String> {
+        let read = |session: &mut Session| {
+            fork::release_streams();
+            declare::stored_jobs(session, &self.declarer)
+        };
+        let account = self.account(&self.fallback).ok();
+        let known =
+            account.and_then(|account| as_cron(&self.fallback, &account, self.console, read).ok());
+        let known = known.unwrap_or_default();
+        declare::gone(&StoredJobs::new(&known, jobs, self.declarer.crontab), &[])
+    }
+
+    /// Declares the jobs and stores the new answers. Returns the number of jobs.
+    pub(super) fn declare(
+        &self,
+        jobs: &[ExpectedJob<'_>],
+        answers: Option<&Conversion>,
+    ) -> Result<usize, Error> {
         let mut count = 0;
         for (launch, indices) in by_launch(jobs, self.machine) {
             as_cron(launch, &self.account(launch)?, self.console, |session| {
                 // The survey has printed the warnings about the settings.
                 fork::release_streams();
                 let own = indices.iter().map(|index| &jobs[*index]);
-                declare::declare(session, own, &self.declarer)
+                declare::declare(session, own, &self.declarer)?;
+                let Some(answers) = answers else {
+                    return Ok(());
+                };
+                let key = Conversion::key(self.declarer.crontab);
+                session.ask(|store| store.amend(&key, &|rows, now| answers.write(&key, rows, now)))
             })?;
             count += indices.len();
         }
@@ -166,6 +215,7 @@ fn may_have_password_command(launch: &Launch<'_>, machine: &Machine) -> bool {
 fn examine(
     session: &mut Session,
     launch: &Launch<'_>,
+    keys: &[&Key],
     declarer: &Declarer,
 ) -> Result<Findings, Error> {
     check_program(&launch.program)?;
@@ -178,12 +228,47 @@ fn examine(
     };
     let mut store = settings.endpoint.open(trial::limits(settings));
     retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
+    let (store, is_lock_file) = (settings.endpoint.identity(), settings.is_lock_file());
+    let long_ttl = [("--ttl", Requirement::Ttl(Ttl::new(LONG_TTL)?))];
+    let allows_long_ttl = !is_lock_file && store::refusal(&*settings.endpoint, &long_ttl).is_none();
+
+    let file = session.sources.file()?;
+    let (mut open_to_long_ttl, mut has_preference) = (BTreeSet::new(), false);
+    for key in keys {
+        if allows_long_ttl && !config::has_default(file, key, "ttl")? {
+            open_to_long_ttl.insert(key.to_string());
+        }
+        has_preference |= config::has_default(file, key, "prefer")?;
+    }
+    let key = Conversion::key(declarer.crontab);
+    let copies =
+        session.ask(|store| store::amend(store, &key, |rows, _| Conversion::read(rows)))?;
     Ok(Findings {
-        store: settings.endpoint.identity(),
-        is_lock_file: settings.is_lock_file(),
+        store,
+        is_lock_file,
         known: declare::stored_jobs(session, declarer)?,
         old_hosts: old_hosts(session)?,
+        open_to_long_ttl,
+        has_preference,
+        answers: copies
+            .into_iter()
+            .flatten()
+            .max_by_key(|copy| copy.revision),
     })
+}
+
+/// A store's advice about a password names a variable. Whoever exports that has not helped cron.
+fn with_advice_for_cron(error: Error) -> Error {
+    let text = format!("{error:#}");
+    let Some((problem, _advice)) = text.split_once("set DBLOCK_PASSWORD") else {
+        return error;
+    };
+    ConfigError::Config(format!(
+        "{problem}put the password into a file that only this user can read, and the line \
+         password-file = \"PATH\" at the top of the configuration file, such as /etc/dblock/config.toml; cron does not \
+         pass your variables on"
+    ))
+    .into()
 }
 
 /// Fails unless the dblock that cron finds can run a converted line. It need not be this one.

@@ -9,12 +9,16 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use nix::fcntl::AT_FDCWD;
 use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::stat::{UtimensatFlags, utimensat};
+use nix::sys::time::TimeSpec;
 use nix::unistd::{AccessFlags, access, geteuid};
 
 use super::machine::belongs_to_caller;
 use crate::config::{self, ConfigError};
 use crate::job::child;
+use crate::system::attributes::copy_attributes;
 use crate::system::clock;
 
 #[derive(Clone, Copy)]
@@ -116,9 +120,9 @@ fn in_memory(text: &[u8]) -> io::Result<File> {
     Ok(file)
 }
 
-/// Replaces a file, and keeps its owner and mode. A symbolic link stays one.
-fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
-    let path = fs::canonicalize(path)?;
+/// Replaces a file, and keeps its owner, mode and extended attributes. A symbolic link stays one.
+fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
+    let path = fs::canonicalize(given)?;
     let old = fs::metadata(&path)?;
     // No cron reads a name of this form, should the file be left behind.
     let mut name = OsString::from(".");
@@ -128,9 +132,29 @@ fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
     let file = write_private(&temporary, text)?;
     fchown(&file, Some(old.uid()), Some(old.gid()))
         .and_then(|()| file.set_permissions(old.permissions()))
+        .and_then(|()| copy_attributes(&File::open(&path)?, &file))
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, &path))
-        .inspect_err(|_| drop(fs::remove_file(&temporary)))
+        .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
+    if given.is_symlink() {
+        // Cron watches the directory of the link, in which nothing has changed so far.
+        let link = std::path::absolute(given)?;
+        touch(&link, UtimensatFlags::NoFollowSymlink);
+        link.parent()
+            .inspect(|directory| touch(directory, UtimensatFlags::FollowSymlink));
+    }
+    Ok(())
+}
+
+fn touch(path: &Path, flags: UtimensatFlags) {
+    utimensat(
+        AT_FDCWD,
+        path,
+        &TimeSpec::UTIME_NOW,
+        &TimeSpec::UTIME_NOW,
+        flags,
+    )
+    .ok();
 }
 
 /// Saves a crontab where cron does not read it, and returns the path. No earlier backup is replaced.
@@ -149,6 +173,25 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
     Err(ConfigError::Config(format!(
         "cannot save a backup in {failures}"
     )))
+}
+
+/// Saves the caller's own crontab, unless there is a copy of it. Returns the path of a new copy.
+pub(super) fn keep_copy_of_own() -> Option<PathBuf> {
+    let text = Target::Own.read().ok().filter(|text| !text.is_empty())?;
+    let name = config::claimant(&[], None).user;
+    let prefix = format!("crontab-{name}-");
+    let directories = config::state_directories().into_iter();
+    let mut files = directories.flat_map(fs::read_dir).flatten().flatten();
+    let is_copy = |file: fs::DirEntry| {
+        file.file_name().to_string_lossy().starts_with(&prefix)
+            && belongs_to_caller(&file.path())
+            && read_file(&file.path()).is_ok_and(|copy| copy == text)
+    };
+    if files.any(is_copy) {
+        None
+    } else {
+        back_up(&name, &text).ok()
+    }
 }
 
 /// Saves a text in a new file. If its name is taken, it gets a number.

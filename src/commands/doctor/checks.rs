@@ -3,6 +3,8 @@
 //!
 //! This module must not depend on stores, the command line or the time of day.
 
+use crate::output::text::some_of;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::commands::trial::Trial;
@@ -205,6 +207,31 @@ pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
         Some(Finding::fine(JOBS, plain(&text)))
     };
     schedules.iter().filter_map(note).collect()
+}
+
+/// Returns a warning for each preferred host that does not run its jobs.
+pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
+    let mut keys_by_host: BTreeMap<&str, Vec<&Key>> = BTreeMap::new();
+    for schedule in schedules {
+        if let Some(absent) = schedule.advice().absent_favourite() {
+            keys_by_host
+                .entry(&absent.host)
+                .or_default()
+                .push(schedule.job.key());
+        }
+    }
+    let warning = |(host, keys): (&str, Vec<&Key>)| {
+        Finding::warning(
+            "prefer",
+            plain(&format!(
+                "{host} is preferred, but has not been running {}",
+                some_of(&keys)
+            )),
+            "a job may not find the files that another has left on its host",
+            "if that host is up, check for a typo: compare the name with what 'hostname' prints there",
+        )
+    };
+    keys_by_host.into_iter().map(warning).collect()
 }
 
 /// Completes the advice for missing tables: the account of a job is rarely allowed to

@@ -17,7 +17,7 @@ use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind, TimeLimit, Ttl};
 use crate::output;
 use crate::records::{Condition, JobIdentity, Origin, RunDetails};
-use crate::schedule::{Due, Every};
+use crate::schedule::{Due, Every, Preference};
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
 
@@ -38,6 +38,7 @@ pub(super) struct RunSpec {
     trigger: Option<Trigger>,
     at_most_once: bool,
     latest_start: Option<Duration>,
+    preference: Option<Preference>,
     /// The options that a command needs to run the job in the same way, apart from its schedule.
     rerun_options: Vec<String>,
 }
@@ -103,6 +104,10 @@ impl RunSpec {
             trigger: args.trigger,
             at_most_once: args.at_most_once,
             latest_start: args.lock.wait.flatten(),
+            preference: args
+                .prefer
+                .as_ref()
+                .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
             rerun_options: rerun_options(args),
         }
     }
@@ -133,6 +138,10 @@ impl RunSpec {
         self.every.is_some()
     }
 
+    pub(super) fn may_let_others_go_first(&self) -> bool {
+        self.is_scheduled() && self.preference.is_some()
+    }
+
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
         let mut every = self.every.clone()?;
@@ -151,6 +160,7 @@ impl RunSpec {
         due.grace = self.grace;
         due.at_most_once = self.at_most_once;
         due.latest_start = self.latest_start;
+        due.preference.clone_from(&self.preference);
         due.is_forced = self.trigger == Some(Trigger::Manual);
         due.attended = match self.trigger {
             Some(trigger) => trigger == Trigger::Manual,

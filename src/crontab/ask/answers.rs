@@ -58,7 +58,8 @@ impl Answers {
         }
     }
 
-    /// Returns the converted crontab. An error has the number of a line in `table`.
+    /// Returns the converted crontab. An error has the number of a line in `table`, but the lines in
+    /// `options` are those of the result.
     pub(crate) fn apply(
         &self,
         table: &Table<'_>,

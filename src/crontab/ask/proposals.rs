@@ -10,11 +10,13 @@ use crate::crontab::read::directives::named_key;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::{Locked, mentions_dblock};
 use crate::crontab::read::naming::looks_generated;
+use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
 use crate::crontab::write::keys::{JobKey, Keys};
 use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
+use crate::masking::without_passwords;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Proposal {
@@ -31,6 +33,10 @@ pub(crate) struct Proposal {
     /// Whether it can be put under the lock, and is not there yet.
     pub is_new: bool,
     pub has_named_key: bool,
+    /// Whether it was dealt with in an earlier conversion, so that there is nothing to say about it.
+    pub is_routine: bool,
+    /// Stands for the job in the stored answers. It is short enough for a hundred of them to fit.
+    pub checksum: u32,
     /// Whether a person has been asked.
     pub is_answered: bool,
     /// What the answer "one host" has to record, if anything.
@@ -66,6 +72,7 @@ pub(crate) fn propose(
 ) -> Result<Vec<Proposal>, LineNote> {
     let mut keys = Keys::of(table);
     let mut reviews = doubtful_conversions(table, host);
+    let was_converted = table.has_locked_job();
     let mut proposals = Vec::new();
     for job in &table.jobs {
         let review = reviews.remove(&job.line);
@@ -75,15 +82,24 @@ pub(crate) fn propose(
             None => job.is_skipped(),
         };
         let proposal = if skip_applies {
-            settled(job, Placement::EveryHost, "its comment says so")
+            routine(
+                settled(job, Placement::EveryHost, "its comment says so"),
+                true,
+            )
         } else if let Some((locked, review)) = locked.zip(review) {
             for_converted_job(job, &locked, review)
         } else if mentions_dblock(job) {
-            settled(job, Placement::Unchanged, "it already has dblock in it")
+            routine(
+                settled(job, Placement::Unchanged, "it already has dblock in it"),
+                true,
+            )
         } else if let Some(times) = times_of(job)? {
             for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
         } else {
-            settled(job, Placement::EveryHost, "it has no due times")
+            routine(
+                settled(job, Placement::EveryHost, "it has no due times"),
+                was_converted,
+            )
         };
         proposals.push(proposal);
     }
@@ -100,11 +116,32 @@ fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
         line_instead: None,
         is_open: false,
         is_new: false,
+        is_routine: false,
+        checksum: checksum(job),
         is_answered: false,
         has_named_key: named_key(job).is_some(),
         for_one_host: None,
         can_be_marked: false,
     }
+}
+
+fn routine(proposal: Proposal, is_routine: bool) -> Proposal {
+    Proposal {
+        is_routine,
+        ..proposal
+    }
+}
+
+/// It leaves passwords out, because a checksum would allow guessing them.
+fn checksum(job: &JobLine<'_>) -> u32 {
+    let command = without_piped_password(job.command, job.command, &job.tokens);
+    let identity = [
+        &*job.fields,
+        job.user.unwrap_or_default(),
+        &without_passwords(&command),
+    ]
+    .join("\n");
+    crc32fast::hash(identity.as_bytes()) % 10_000_000
 }
 
 /// A job that is under the lock stays there unless the user says otherwise, because without the
@@ -121,6 +158,7 @@ fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> 
         proposal.can_be_marked = true;
         proposal.for_one_host = Some(OneHost::with_key(key));
     } else {
+        proposal.is_routine = review.texts.is_empty();
         proposal.reasons.extend(review.texts);
     }
     proposal
@@ -179,6 +217,18 @@ fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
         Placement::OneHost => {
             let with_remedy = |doubt: &Doubt| [doubt.to_string(), remedies::remedy(*doubt)];
             doubts.iter().flat_map(with_remedy).collect()
+        }
+    }
+}
+
+impl Proposal {
+    /// Takes an answer that a person has given on this host or on another.
+    pub(crate) fn answer(&mut self, runs_on_one_host: bool) {
+        self.is_answered = true;
+        if runs_on_one_host {
+            self.placement = Placement::OneHost;
+        } else if self.placement == Placement::OneHost {
+            self.placement = Placement::EveryHost;
         }
     }
 }

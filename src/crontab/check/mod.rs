@@ -4,6 +4,8 @@
 //! |---|---|
 //! | `mistakes.rs` | what makes `--check` fail |
 //! | `review.rs` | what it only mentions |
+//! | `flocks.rs` | what a conversion does to jobs that share a lock file |
 
+pub(super) mod flocks;
 pub(super) mod mistakes;
 pub(super) mod review;

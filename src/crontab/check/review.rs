@@ -129,7 +129,7 @@ fn review_conversion(
     if let Some(name) = naming::name_with_password(&original.tokens)
         && locked.value("key").is_some_and(|key| key.contains(&name))
     {
-        texts.push("its key shows the password that it pipes in; give it another key".into());
+        texts.push("its key shows the password that it pipes in; give it another key, and retire this one with 'dblock retire KEY'".into());
     }
     if job.is_skipped() {
         texts.push("its comment says skip, but it is under the lock; remove one of them".into());

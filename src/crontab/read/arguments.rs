@@ -1,11 +1,13 @@
 //! Reads the arguments that a line gives to dblock, by the definition of its command line.
 
+use std::ffi::OsStr;
 use std::ops::Range;
 use std::sync::LazyLock;
 
 use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
+use clap_lex::RawArgs;
 
 use super::shell::ShellToken;
 use crate::cli;
@@ -24,8 +26,31 @@ pub(in crate::crontab) struct RunOption {
     pub value: Option<String>,
     /// Whether it is one of those that select the store.
     pub is_connection: bool,
-    /// Its place in the text.
+    /// Its place in the text. Of several letters after one dash, the last has the whole word, and
+    /// the others have none of it.
     pub span: Range<usize>,
+    /// The letters of the other options in that word.
+    joined: String,
+}
+
+impl RunOption {
+    /// Returns it as `text` has it, but without the options that are joined to it.
+    pub(in crate::crontab) fn alone(&self, text: &str) -> String {
+        if self.span.is_empty() {
+            return format!("--{}", self.name);
+        }
+        text[self.span.clone()].replacen(&format!("-{}", self.joined), "-", 1)
+    }
+
+    /// Returns what has to stand in its span for it to become `replacement`.
+    pub(in crate::crontab) fn replaced_by(&self, replacement: &str) -> String {
+        match &*self.joined {
+            // Such an option has no value, so it is what it has to become.
+            _ if self.span.is_empty() => String::new(),
+            "" => replacement.to_owned(),
+            joined => format!("-{joined} {replacement}"),
+        }
+    }
 }
 
 /// Reads the options at the beginning of some tokens. Returns them and the remaining tokens, or
@@ -38,7 +63,17 @@ pub(super) fn run_options(
         && is_option(token)
     {
         tokens = rest;
-        let (definition, mut value) = look_up_option(&token.text).ok_or(token)?;
+        let (mut flags, mut value) = look_up_options(&token.text).ok_or(token)?;
+        let definition = flags.pop().ok_or(token)?;
+        let option = |definition: &'static Arg, span| RunOption {
+            name: definition.get_long().unwrap_or_default(),
+            value: None,
+            is_connection: cli::is_connection(definition),
+            span,
+            joined: String::new(),
+        };
+        let nowhere = token.span.start..token.span.start;
+        options.extend(flags.iter().map(|flag| option(flag, nowhere.clone())));
         let mut span = token.span.clone();
         if value.is_none()
             && definition.get_action().takes_values()
@@ -46,43 +81,54 @@ pub(super) fn run_options(
             && is_value(next)
         {
             tokens = rest;
-            value = Some(&next.text);
+            value = Some(next.text.clone());
             span.end = next.span.end;
         }
         options.push(RunOption {
-            name: definition.get_long().unwrap_or_default(),
-            value: value.map(str::to_owned),
-            is_connection: cli::is_connection(definition),
-            span,
+            value,
+            joined: flags.iter().filter_map(|flag| flag.get_short()).collect(),
+            ..option(definition, span)
         });
     }
     Ok((options, tokens))
 }
 
 fn is_option(token: &ShellToken) -> bool {
-    token.is_word() && token.text.starts_with('-') && token.text != "--"
+    token.is_word() && token.text.starts_with('-') && !["-", "--"].contains(&&*token.text)
 }
 
 fn is_value(token: &ShellToken) -> bool {
-    token.is_word() && !token.text.starts_with('-')
+    token.is_word() && !is_option(token) && token.text != "--"
 }
 
-/// Returns the option of `dblock run` that a word names, and its value if the word has that too.
-fn look_up_option(word: &str) -> Option<(&'static Arg, Option<&str>)> {
-    let mut definitions = DBLOCK.find_subcommand("run")?.get_arguments();
-    if let Some(long) = word.strip_prefix("--") {
-        let (name, value) = match long.split_once('=') {
-            Some((name, value)) => (name, Some(value)),
-            None => (long, None),
-        };
-        let definition = definitions.find(|option| option.get_long() == Some(name))?;
-        return Some((definition, value));
+/// Returns the options of `dblock run` that a word names, and the value of the last if the word has
+/// that too. It splits the word with the lexer of clap, which parses the line when it runs.
+fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
+    let run = DBLOCK.find_subcommand("run")?;
+    let arguments = RawArgs::new([word]);
+    let argument = arguments.next(&mut arguments.cursor())?;
+    let text = |value: &OsStr| value.to_string_lossy().into_owned();
+    if let Some((name, value)) = argument.to_long() {
+        let definition = run
+            .get_arguments()
+            .find(|option| option.get_long() == name.ok())?;
+        return Some((vec![definition], value.map(text)));
     }
-    let mut letters = word.strip_prefix('-')?.chars();
-    let letter = letters.next()?;
-    let definition = definitions.find(|option| option.get_short() == Some(letter))?;
-    let value = Some(letters.as_str()).filter(|rest| !rest.is_empty());
-    Some((definition, value))
+    let mut letters = argument.to_short()?;
+    let mut definitions = Vec::new();
+    while let Some(letter) = letters.next_flag() {
+        let letter = letter.ok()?;
+        let definition = run
+            .get_arguments()
+            .find(|option| option.get_short() == Some(letter))?;
+        definitions.push(definition);
+        if definition.get_action().takes_values() {
+            let value = letters.next_value_os().map(text);
+            let value = value.map(|value| value.strip_prefix('=').unwrap_or(&value).to_owned());
+            return Some((definitions, value));
+        }
+    }
+    Some((definitions, None))
 }
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
@@ -145,4 +191,52 @@ pub(in crate::crontab) fn position_of_dblock(tokens: &[ShellToken]) -> Option<us
         }
         _ => false,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::crontab::read::shell;
+
+    #[test]
+    fn each_spelling_is_read_as_run_reads_it() {
+        for options in [
+            "-k a",
+            "-ka",
+            "-k=a",
+            "-k==a",
+            "-qk a",
+            "-nqka -t5",
+            "--key=a=b -qw 3",
+            "-k - -w=1m",
+            "-kq -qn",
+        ] {
+            let line = format!("dblock run {options} -- job");
+            let matches = cli::command()
+                .try_get_matches_from(line.split(' '))
+                .expect(options);
+            let matches = matches.subcommand_matches("run").expect("a run");
+            let tokens = shell::tokens(options).expect(options);
+            let (read, rest) = run_options(&tokens).expect(options);
+            assert!(rest.is_empty(), "{options}");
+            for name in ["key", "ttl", "wait"] {
+                let is_given =
+                    matches.value_source(name) == Some(clap::parser::ValueSource::CommandLine);
+                let raw = matches
+                    .get_raw(name)
+                    .filter(|_| is_given)
+                    .and_then(Iterator::last);
+                let value = read
+                    .iter()
+                    .find(|option| option.name == name)
+                    .and_then(|it| it.value.as_deref());
+                assert_eq!(value, raw.and_then(OsStr::to_str), "{options}");
+            }
+            assert_eq!(
+                read.iter().any(|option| option.name == "quiet"),
+                matches.get_flag("quiet"),
+                "{options}"
+            );
+        }
+    }
 }

@@ -46,7 +46,7 @@ pub(in crate::crontab) fn options_in_comment(
     }
     let written = options.into_iter().map(|option| {
         // A comment may have a `%` with or without its backslash.
-        let unescaped = text[option.span].replace("\\%", "%");
+        let unescaped = option.alone(text).replace("\\%", "%");
         (option.name, job.escaped(&unescaped))
     });
     Ok(written.collect())

@@ -7,6 +7,7 @@ use super::job_line::JobLine;
 use super::locked::Locked;
 use super::shell::ShellToken;
 use super::steps::is_among;
+use super::table::Table;
 use super::variables::Variables;
 use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;
@@ -73,6 +74,18 @@ impl<'a> Launch<'a> {
     ) -> Option<Self> {
         let words = store_options.iter().map(|word| word.text.clone());
         Self::with_options(job, "dblock", words.collect())
+    }
+
+    /// Returns the launch that a job at the end of a crontab would have.
+    pub(crate) fn at_end_of(table: &Table<'a>, store: &StoreArgs) -> Self {
+        Self {
+            user: table.jobs.last().and_then(|job| job.user),
+            program: "dblock".to_owned(),
+            store: store.clone(),
+            ttl: None,
+            variables: table.variables.clone(),
+            format: table.format,
+        }
     }
 
     fn with_options(job: &JobLine<'a>, program: &str, options: Vec<String>) -> Option<Self> {

@@ -79,6 +79,9 @@ pub(crate) struct ExpectedJob<'a> {
     pub key: Key,
     pub every: Every,
     pub grace: Option<Duration>,
+    /// The `CRON_TZ` of its first line.
+    pub cron_tz: Option<String>,
+    pub has_ttl: bool,
     /// Its lines. There is at least one.
     pub lines: Vec<usize>,
     /// Whether a conversion has written it, so that a comment can give it another key.
@@ -112,6 +115,8 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         grace: locked
             .value("grace")
             .and_then(|grace| durations::duration(grace).ok()),
+        cron_tz: job.variable("CRON_TZ").map(str::to_owned),
+        has_ttl: locked.option("ttl").is_some(),
         lines: lines.iter().map(|line| line.job.line).collect(),
         is_converted: locked.is_converted(job, named),
         is_named: lines.iter().any(|line| named_key(line.job).is_some()),

@@ -28,16 +28,29 @@ impl Launcher {
     }
 
     /// Returns the command that follows the launcher's own options and operands.
-    fn command<'a>(&self, mut arguments: &'a [ShellToken]) -> &'a [ShellToken] {
+    fn command<'a>(&self, arguments: &'a [ShellToken]) -> &'a [ShellToken] {
+        self.operands(arguments)
+            .get(self.operands..)
+            .unwrap_or_default()
+    }
+
+    /// Returns the arguments that follow the launcher's own options.
+    fn operands<'a>(&self, mut arguments: &'a [ShellToken]) -> &'a [ShellToken] {
         while let Some(option) = arguments.first()
             && option.text.starts_with('-')
         {
             let length = if self.takes_value(&option.text) { 2 } else { 1 };
             arguments = arguments.get(length..).unwrap_or_default();
         }
-        arguments.get(self.operands..).unwrap_or_default()
+        arguments
     }
 }
+
+const FLOCK: Launcher = Launcher {
+    names: "flock",
+    options_with_values: "-w -E --timeout --wait",
+    operands: 1,
+};
 
 const LAUNCHERS: [Launcher; 9] = [
     Launcher {
@@ -75,11 +88,7 @@ const LAUNCHERS: [Launcher; 9] = [
         options_with_values: "-t -p",
         operands: 0,
     },
-    Launcher {
-        names: "flock",
-        options_with_values: "-w -E --timeout --wait",
-        operands: 1,
-    },
+    FLOCK,
     Launcher {
         names: "timeout",
         options_with_values: "-s -k --signal --kill-after",
@@ -171,6 +180,32 @@ pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
     collect(tokens, 0, &mut steps);
     steps
+}
+
+/// Returns the files that a command locks with flock(1), also within a script.
+pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
+    fn collect(tokens: &[ShellToken], depth: usize, files: &mut Vec<String>) {
+        for (at, token) in tokens.iter().enumerate() {
+            if token.file_name() == "flock" {
+                let operand = FLOCK
+                    .operands(&tokens[at + 1..])
+                    .first()
+                    .filter(|it| it.is_word());
+                // A number is a descriptor, which says nothing about the file.
+                let file = operand.filter(|word| word.text.parse::<u32>().is_err());
+                files.extend(file.map(|word| word.text.clone()));
+            } else if token.text.contains("flock ") && depth < DEPTH_MAX {
+                collect(
+                    &shell::tokens(&token.text).unwrap_or_default(),
+                    depth + 1,
+                    files,
+                );
+            }
+        }
+    }
+    let mut files = Vec::new();
+    collect(tokens, 0, &mut files);
+    files
 }
 
 fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {

@@ -23,6 +23,8 @@ pub(crate) struct Table<'a> {
     pub(in crate::crontab) lines: Vec<&'a str>,
     pub(in crate::crontab) jobs: Vec<JobLine<'a>>,
     pub(crate) format: Format,
+    /// The variables that are in force at its end.
+    pub(in crate::crontab) variables: Variables<'a>,
     /// What cron does not read as it was meant.
     pub(crate) flaws: Vec<LineNote>,
     /// What was probably meant otherwise, such as a comment for dblock that has no effect.
@@ -88,6 +90,7 @@ impl<'a> Table<'a> {
         }
         Ok(Self {
             flaws: flaws(&lines),
+            variables: Variables::at(usize::MAX, &assignments),
             lines,
             jobs: reader.jobs,
             format,

@@ -115,13 +115,14 @@ fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
     }
     // With a long grace, a line asks more often on purpose.
     let (shortest_gap, _) = due.gaps();
-    grace >= shortest_gap / 2
+    grace >= shortest_gap / 2 || starts.is_never_later_than(due, grace)
 }
 
 fn fits_interval(starts: &Calendar, length: Duration, grace: Duration) -> bool {
     let (shortest_gap, longest_gap) = starts.gaps();
     let has_long_grace = grace >= length / 2;
-    let starts_too_often = shortest_gap <= length / 2 && !has_long_grace;
+    let starts_too_often =
+        shortest_gap <= length / 2 && !has_long_grace && !starts.comes_in_bursts(grace, length / 2);
     let starts_too_rarely = longest_gap > length + grace.max(length / 4);
     !starts_too_often && !starts_too_rarely
 }

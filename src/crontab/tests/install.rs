@@ -205,3 +205,31 @@ fn password_that_is_piped_in_is_not_shown() {
 fn last_line_gets_its_line_end() {
     assert_eq!(installed("@reboot job", None), "@reboot job\n");
 }
+
+#[test]
+fn a_narrower_every_stays_if_its_grace_covers_the_further_starts() {
+    for (options, stays) in [
+        ("--every '0 2 * * *' --grace 4h", true),
+        ("--every 1d --grace 5h", true),
+        ("--every '0 2 * * *' --grace 3h", false),
+        ("--every 1d --grace 3h", false),
+        ("--every '0 2 * * *'", false),
+    ] {
+        let text = format!("0 2-6 * * * dblock run {options} --key k -- job\n");
+        assert_eq!(installed(&text, None) == text, stays, "{options}");
+    }
+}
+
+#[test]
+fn a_comment_replaces_an_option_that_is_joined_to_others() {
+    for (comment, options, expected) in [
+        ("--key new", "-qk old", "-q --key new"),
+        ("-qk new", "-qk=old", "-q -k new"),
+        ("-vk new", "-k old", "-k new --verbose"),
+    ] {
+        let line = |options| {
+            format!("# dblock: {comment}\n@daily dblock run --every '@daily' {options} -- job\n")
+        };
+        assert_eq!(installed(&line(options), None), line(expected));
+    }
+}

@@ -18,6 +18,7 @@ use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
 use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
+use crate::system::shell::quote;
 
 /// The longest command that Debian's cron accepts, in bytes.
 const COMMAND_MAX: usize = 998;
@@ -115,8 +116,19 @@ fn wrap(
         if job.is_skipped() {
             skip_job(job, options.mode, &mut changes)?;
         } else if mentions_dblock(job) {
-            let warning = Locked::of(job).and_then(|locked| locked.warning_of_gap(job));
-            changes.notes.extend(warning);
+            let Some(locked) = Locked::of(job) else {
+                continue;
+            };
+            changes.notes.extend(locked.warning_of_gap(job));
+            if locked.option("every").is_some()
+                && job.fields != "@reboot"
+                && matches!(times_of(job), Ok(None))
+            {
+                changes.note(
+                    job,
+                    format!("its date never comes{}", advice_to_retire(&locked)),
+                );
+            }
         } else if is_left_to_its_writer {
             changes.note(job, "left to each host");
         } else if let Some(times) = times_of(job)? {
@@ -136,7 +148,10 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
         Mode::Install { .. } => locked.yields_to_skip_in_install(job),
     };
     match Locked::of(job).filter(loses_lock) {
-        Some(locked) => changes.set(job, unwrapped(job, &locked), "left to each host again")?,
+        Some(locked) => {
+            let summary = format!("left to each host again{}", advice_to_retire(&locked));
+            changes.set(job, unwrapped(job, &locked), &summary)?;
+        }
         None => changes.note(job, "left to each host"),
     }
     Ok(())
@@ -247,7 +262,7 @@ fn with_options(
     for option in &locked.options {
         command += &job.command[copied_up_to..option.span.start];
         match wanted.remove(option.name) {
-            Some(replacement) => command += &replacement,
+            Some(replacement) => command += &option.replaced_by(&replacement),
             None => command += &job.command[option.span.clone()],
         }
         copied_up_to = option.span.end;
@@ -274,6 +289,12 @@ fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
         Some(why) => Err(job.note(why)),
         None => Ok(()),
     }
+}
+
+/// Returns the end of a note on a line that no longer starts its job under its key.
+fn advice_to_retire(locked: &Locked<'_>) -> String {
+    let key = quote(locked.value("key").unwrap_or("KEY"));
+    format!("; once no host runs it under its key: dblock retire {key}")
 }
 
 fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {

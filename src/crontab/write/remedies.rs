@@ -94,6 +94,6 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
 pub(in crate::crontab) fn of_new_key(former: &str) -> String {
     format!(
         "version 0.2.1 gave this job the key {former}, which shows its password; the job also runs \
-         on each host that still has that key"
+         on each host that still has that key; once none has: dblock retire {former}"
     )
 }

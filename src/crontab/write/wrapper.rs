@@ -1,5 +1,7 @@
 //! Writes the `dblock run … --` that goes before a job's command.
 
+use std::time::Duration;
+
 use super::keys::{JobKey, Keys};
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::{CronHost, StoreSetting, need_of_shell, withheld_password};
@@ -25,7 +27,12 @@ pub(crate) struct ConvertOptions<'a> {
     /// on the answer, so it has to be the same in all versions.
     pub has_password: fn(&str) -> bool,
     pub mode: Mode,
+    /// The lines whose jobs get [`LONG_TTL`].
+    pub long_ttl_lines: &'a [usize],
 }
+
+/// A job survives an outage of a third of its TTL, and a database restarts within a minute or so.
+pub(crate) const LONG_TTL: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
@@ -138,6 +145,9 @@ impl<'a> Wrapper<'a> {
         let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
         if self.options.mode == (Mode::Install { reruns: false }) {
             start += " --tries 1";
+        }
+        if self.options.long_ttl_lines.contains(&job.line) {
+            start += &format!(" --ttl {}m", LONG_TTL.as_secs() / 60);
         }
         if let Some(launch) = self.launch(&store)
             && withheld_password(&launch, self.host).is_some()

@@ -74,6 +74,7 @@ impl Observer<'_> {
         // A second job that takes over would hide the failure of the first.
         if !due.attended {
             self.check_for_two_jobs_at_takeover(due);
+            self.note_preference(due);
         }
         // A start that was recorded as running nothing may have taken over since.
         if !self.job.journal.has_begun(due, token)

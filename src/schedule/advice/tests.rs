@@ -105,6 +105,7 @@ prop_compose! {
                 line: due.stamp().line,
             }),
             other_line: None,
+            absent_favourite: None,
             watch: WatchList { due, machines: machines.into_iter().map(watched).collect(), other },
             double_start: double_start.map(|(due, one, other, repeated)| DoubleStart {
                 due,

@@ -119,13 +119,23 @@ impl Calendar {
 
     /// Returns whether the fields have each time that those of `other` have.
     pub(crate) fn includes(&self, other: &Self) -> bool {
-        let own = self.in_zone(TimeZone::UTC);
-        let other = other.in_zone(TimeZone::UTC);
+        other.is_never_later_than(self, Duration::ZERO)
+    }
+
+    /// Returns whether each time of the fields comes at most `delay` after one of `other`.
+    pub(crate) fn is_never_later_than(&self, other: &Self, delay: Duration) -> bool {
+        let [own, other] = [self, other].map(|calendar| calendar.in_zone(TimeZone::UTC));
         // All days have the same times, and four years have each kind of day.
-        let days =
-            (0..1461).map(|day| other.next(SAMPLE_START + Duration::from_secs(day * 86_400)));
-        let mut times = other.sample().into_iter().chain(days);
-        times.all(|time| own.next(time.just_before()) == time)
+        let days = (0..1461).map(|day| own.next(SAMPLE_START + Duration::from_secs(day * 86_400)));
+        let mut times = own.sample().into_iter().chain(days);
+        times.all(|time| other.next((time - delay).just_before()) <= time)
+    }
+
+    /// Returns whether the times come in series that last at most `length`, with more than `pause` between them.
+    pub(crate) fn comes_in_bursts(&self, length: Duration, pause: Duration) -> bool {
+        let times = self.in_zone(TimeZone::UTC).sample();
+        let mut bursts = times.chunk_by(|one, next| next.since(*one) <= pause);
+        bursts.all(|burst| burst[burst.len() - 1].since(burst[0]) <= length)
     }
 
     /// Returns 25 due times in a row, or more if they lie within eight days.

@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::calendar::Calendar;
+use super::preference::Preference;
 use crate::records::{JobIdentity, Origin, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
@@ -87,6 +88,8 @@ pub struct Due {
     pub(crate) latest_start: Option<Duration>,
     /// The value of `--grace`.
     pub(crate) grace: Option<Duration>,
+    /// `None` unless `--prefer` puts another host before this one.
+    pub(crate) preference: Option<Preference>,
     pub(crate) job: JobIdentity,
     pub(crate) origin: Option<Origin>,
     /// Whether `--every` names the first of the zones that the scheduler may use.
@@ -139,6 +142,7 @@ impl Due {
             at_most_once: false,
             latest_start: None,
             grace: None,
+            preference: None,
             job: JobIdentity::default(),
             origin: None,
             names_zone: false,
@@ -173,8 +177,7 @@ impl Due {
         let best = candidates.min_by_key(|due| {
             let is_proven = Some(due.at) == proven_due_time;
             let is_on_time = due.is_on_time();
-            let is_punctual = due.delay() < MINUTE;
-            let is_convincing = is_punctual || (is_proven && is_on_time);
+            let is_convincing = due.is_punctual() || (is_proven && is_on_time);
             Reverse((is_convincing, is_proven, is_on_time))
         });
         best.unwrap_or(self)
@@ -187,6 +190,18 @@ impl Due {
         }
         let named = self.zone_candidates.first()?;
         Some(self.moved(Every::Calendar(named.clone()), self.started))
+    }
+
+    /// Returns the invocation in another zone than the named one, if it is punctual there.
+    pub(in crate::schedule) fn in_unnamed_zone(&self) -> Option<Self> {
+        let others = self.zone_candidates.iter().skip(1).cloned();
+        others
+            .map(|calendar| self.moved(Every::Calendar(calendar), self.started))
+            .find(Self::is_punctual)
+    }
+
+    pub(in crate::schedule) fn is_punctual(&self) -> bool {
+        self.delay() < MINUTE
     }
 
     /// Returns whether the start is punctual in any zone that the scheduler may use.

@@ -17,6 +17,7 @@
 //! | `note.rs`, `journal.rs`, `last_success.rs` | what runs record for that: ends, beginnings, and any success |
 //! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
 //! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
+//! | `preference.rs` | how long it lets a preferred host go first |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
 
 pub(super) mod calendar;
@@ -28,6 +29,7 @@ mod journal;
 pub(crate) mod last_success;
 mod note;
 pub(super) mod overdue;
+pub(super) mod preference;
 pub(super) mod repeats;
 pub(super) mod skip_reason;
 mod zone;

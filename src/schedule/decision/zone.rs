@@ -1,27 +1,63 @@
 //! Chooses the time zone in which a start is read.
 //!
 //! Debian's cron passes `CRON_TZ` on without obeying it. So even a zone that `--every` names may not
-//! be the scheduler's, if it only repeats that variable.
+//! be the scheduler's, if it only repeats that variable. A start that is punctual in just one of the
+//! two zones shows which it is. Until one has, the zone counts whose next due time is later, so that neither
+//! kind of cron raises a false alarm.
 
 use super::calendar::Calendar;
 use super::due::Due;
 use super::job::ScheduledJob;
+use crate::records::journal::DueRecord;
 
 impl ScheduledJob {
-    /// The named zone wins if the start fits it, or if the first start of the last due time did. A
-    /// line that asks every hour is punctual in any zone once a day.
     pub(in crate::schedule) fn choose_zone(&self, due: Due) -> Due {
         let proven = self.proven_calendar();
-        if let Some(named) = due.in_named_zone() {
-            // A declaration alone only repeats the name.
-            let has_had_a_start = !self.journal.dues.is_empty();
-            let has_fitted =
-                has_had_a_start && proven.is_some_and(|stored| is_read_by(&named, stored));
-            if named.is_on_time() || has_fitted {
-                return named;
-            }
+        let Some(named) = due.in_named_zone() else {
+            return due.in_best_zone(proven);
+        };
+        // A declaration alone shows nothing.
+        let has_had_a_start = !self.journal.dues.is_empty();
+        let has_fitted = has_had_a_start && proven.is_some_and(|stored| is_read_by(&named, stored));
+        let Some(unnamed) = due.in_unnamed_zone() else {
+            let fits = named.is_on_time() || has_fitted;
+            return if fits {
+                named
+            } else {
+                due.in_best_zone(proven)
+            };
+        };
+        let takes_named = match self.is_cron_tz_obeyed(&due) {
+            // A line that asks every hour is punctual in any zone once a day.
+            Some(true) => named.is_on_time() || has_fitted,
+            Some(false) => false,
+            None if named.is_punctual() => named.next >= unnamed.next,
+            // Only a line with a grace of its own is late on purpose.
+            None => named.grace.is_some() && named.is_on_time(),
+        };
+        if takes_named { named } else { unnamed }
+    }
+
+    /// Returns what the starts so far have shown. Earlier versions leave only the starts themselves.
+    fn is_cron_tz_obeyed(&self, due: &Due) -> Option<bool> {
+        let mut by_scheduler = self
+            .journal
+            .dues
+            .iter()
+            .rev()
+            .filter(|record| !record.manual);
+        let shown_by =
+            |record: &DueRecord| shown_by(&due.moved(due.every.clone(), record.started()));
+        self.repeats
+            .is_cron_tz_obeyed
+            .or_else(|| by_scheduler.find_map(shown_by))
+    }
+
+    /// Records what a start shows about its scheduler, once its zone has been chosen.
+    pub(in crate::schedule) fn note_zone(&mut self, due: &Due) {
+        if !due.attended && due.is_punctual() && due.skew == 0 {
+            self.repeats.is_cron_tz_obeyed = shown_by(due).or(self.repeats.is_cron_tz_obeyed);
         }
-        due.in_best_zone(proven)
     }
 
     /// Returns whether a start fits the named zone, while the key has the same fields in another.
@@ -31,7 +67,12 @@ impl ScheduledJob {
             return false;
         };
         let has_same_fields = named.calendar().map(Calendar::fields) == Some(stored.fields());
-        !due.attended && named.is_on_time() && has_same_fields && !is_read_by(&named, stored)
+        let is_chosen = named.at == due.at && named.next == due.next;
+        !due.attended
+            && is_chosen
+            && named.is_on_time()
+            && has_same_fields
+            && !is_read_by(&named, stored)
     }
 
     /// Returns whether the last due time, if there is one, had a start within its grace.
@@ -51,6 +92,12 @@ impl ScheduledJob {
     }
 }
 
+/// Returns whether a start's scheduler obeys `CRON_TZ`, if it is punctual either in that zone or in another.
+fn shown_by(due: &Due) -> Option<bool> {
+    let fits_named = due.in_named_zone()?.is_punctual();
+    (fits_named != due.in_unnamed_zone().is_some()).then_some(fits_named)
+}
+
 /// Returns whether a calendar has the due time of a start.
 fn is_read_by(due: &Due, calendar: &Calendar) -> bool {
     calendar.last(due.at) == due.at
@@ -61,7 +108,8 @@ mod tests {
     use jiff::tz::TimeZone;
 
     use crate::schedule::fixtures::{TestKey, at};
-    use crate::schedule::{Due, Every, named_zone};
+    use crate::schedule::{Calendar, Due, Every, named_zone};
+    use crate::system::moment::HostTime;
 
     /// Starts a line for 02:00 in New York on a host in UTC. Returns the hours at which it runs.
     fn runs(hours: impl Iterator<Item = u32>) -> Vec<u32> {
@@ -88,6 +136,41 @@ mod tests {
     fn a_line_that_asks_every_hour_runs_in_the_named_zone_whenever_it_begins() {
         assert_eq!(runs(7..72), [7, 31, 55]);
         assert_eq!(runs(2..72), [2, 31, 55]);
+    }
+
+    #[test]
+    fn a_range_of_hours_runs_each_time_and_is_never_overdue_whichever_zone_cron_takes() {
+        let calendar: Calendar = "0 8-18 * * *".parse().expect("a calendar");
+        for name in [
+            "Asia/Tokyo",
+            "America/New_York",
+            "Europe/Berlin",
+            "Asia/Kolkata",
+        ] {
+            let zones = [named_zone(name).expect(name), TimeZone::UTC];
+            for (zone_of_cron, first_hour) in zones
+                .iter()
+                .flat_map(|zone| (24..48).map(move |hour| (zone, hour)))
+            {
+                let (mut key, cron) = (TestKey::default(), calendar.or_in(zone_of_cron));
+                let mut started: HostTime = at(first_hour * 60);
+                for _ in 0..30 {
+                    started = cron.next(started);
+                    let minute = u32::try_from(started.unix_millis() / 60_000).expect("a minute");
+                    let case = format!("{name}, {zone_of_cron:?}, from {first_hour}, at {minute}");
+                    assert!(
+                        key.rows.is_empty() || !key.state(minute - 1).job.is_overdue(),
+                        "{case}"
+                    );
+                    let mut due = Due::starting_at(Every::Calendar(calendar.clone()), started);
+                    due.names_zone = true;
+                    let answer = key.arrive(&due.in_one_of(&zones));
+                    assert_eq!(answer.skip_reason, None, "{case}");
+                    key.run(&answer.due, 0);
+                    assert_eq!(key.state(minute).missed(), None, "{case}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -315,6 +315,13 @@ impl Card {
             let text = format!("{due_times}, by long runs; the last of them ended {ended}");
             self.add("covered", &text);
         }
+        if let Some(absent) = schedule.advice().absent_favourite() {
+            let (host, since) = (&absent.host, moment_in_zone(absent.since, now));
+            let text = format!(
+                "{host} is preferred, but other hosts have run the job since {since}; is it down, or is that a typo?"
+            );
+            self.add("prefer", &text);
+        }
         if let Some(suspicion) = schedule.advice().suspicion() {
             let (problem, step) = mismatch::suspicion(suspicion);
             self.add("note", &plain(&format!("{problem}; {step}")));

@@ -1,5 +1,6 @@
 //! `dblock crontab`: a converted line does on three hosts what the original does on one.
 
+mod fleet;
 mod install;
 mod keys_of_others;
 
@@ -248,7 +249,9 @@ fn check_and_doctor_report_a_mistake() {
 fn mentions_change_the_status_only_with_strict() {
     let converted = crontab(&[], "@daily /opt/report.sh\n").code(0);
     let text = converted.says(&["no store"]).text().to_owned() + "@daily /opt/other.sh\n";
-    crontab(&["--check"], &text)
+    // Cron would mail them.
+    crontab(&["--check"], &text).code(0).quiet();
+    crontab(&["--check", "-v"], &text)
         .code(0)
         .stdout("no problems\n")
         .says(&[

@@ -15,6 +15,11 @@ use crate::support::{PASSWORD, wait};
 const REPORT: &str = "0 2 * * * /opt/report.sh\n";
 const LOGS: &str = "0 3 * * * logrotate /etc/app.conf\n";
 
+/// Parts of the questions whose answer is yes or no.
+pub(super) const PREFER: &str = "Prefer ";
+pub(super) const ALERT: &str = "Add that line? [YES/no] ";
+pub(super) const INSTALL: &str = "Install the new crontab? [YES/no] ";
+
 /// Like Debian's crontab(1), it installs whatever it is given, even an empty input.
 const CRONTAB: &str = r#"#!/bin/sh
 cd "${0%/*}"
@@ -34,7 +39,7 @@ impl Host {
         Self::with(TestStore::embedded(), crontab)
     }
 
-    fn with(store: TestStore<'static>, crontab: &str) -> Self {
+    pub(super) fn with(store: TestStore<'static>, crontab: &str) -> Self {
         let host = Self { store };
         fs::create_dir_all(host.file("home/.config/dblock")).expect("a directory");
         host.configure(&format!("url = '{}'\n", host.store.url()));
@@ -56,7 +61,7 @@ impl Host {
         fs::read_to_string(self.file(name)).expect(name)
     }
 
-    fn configure(&self, settings: &str) {
+    pub(super) fn configure(&self, settings: &str) {
         self.write("home/.config/dblock/config.toml", settings, 0o600);
     }
 
@@ -70,7 +75,7 @@ impl Host {
         self.store.shell(&format!("{}; {script}", self.set_up()))
     }
 
-    fn install(&self, options: &str) -> Output {
+    pub(super) fn install(&self, options: &str) -> Output {
         self.shell(&format!("dblock crontab --install {options}"))
             .run()
     }
@@ -83,7 +88,7 @@ impl Host {
         terminal
     }
 
-    fn backups(&self) -> Vec<PathBuf> {
+    pub(super) fn backups(&self) -> Vec<PathBuf> {
         let files = fs::read_dir(self.file("home/.local/state/dblock"));
         files
             .into_iter()
@@ -218,7 +223,9 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
         ("[EVERY/one] ", "ONE"),
         ("[ONE/every] ", ""),
         ("[NO/yes] ", "y"),
-        ("[YES/no] ", ""),
+        (PREFER, "no"),
+        (ALERT, "no"),
+        (INSTALL, ""),
     ];
     assert_eq!(
         answer(host.type_in("dblock crontab --install"), &answers),
@@ -238,7 +245,13 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
 fn nothing_changes_unless_the_user_agrees() {
     let host = Host::new(REPORT);
     host.install("").code(64).says(&["one host", "--yes"]);
-    let refusal = [("[ONE/every] ", ""), ("[NO/yes] ", ""), ("[YES/no] ", "no")];
+    let refusal = [
+        ("[ONE/every] ", ""),
+        ("[NO/yes] ", ""),
+        (PREFER, ""),
+        (ALERT, ""),
+        (INSTALL, "no"),
+    ];
     assert_eq!(
         answer(host.type_in("dblock crontab --install"), &refusal),
         64
@@ -261,7 +274,10 @@ fn edit_during_the_questions_is_not_overwritten() {
     host.write("installed", LOGS, 0o600);
     terminal.line("");
     assert_eq!(
-        answer(terminal, &[("[NO/yes] ", ""), ("[YES/no] ", "")]),
+        answer(
+            terminal,
+            &[("[NO/yes] ", ""), (PREFER, ""), (ALERT, ""), (INSTALL, "")]
+        ),
         78
     );
     host.assert_unchanged(LOGS);
@@ -327,7 +343,10 @@ fn slips_leave_the_crontab_as_it_was() {
     for options in ["", "--yes", "--yes --undo", "--yse", "--yes -"] {
         let pipe = format!("crontab -l | dblock crontab --install {options} | crontab -");
         host.shell(&pipe).run().code(0);
-        host.assert_unchanged(REPORT);
+        assert_eq!(host.read("installed"), REPORT);
+    }
+    for copy in host.backups() {
+        fs::remove_file(copy).expect("a copy");
     }
     host.install("--yes missing")
         .code(78)
@@ -349,7 +368,13 @@ fn slips_leave_the_crontab_as_it_was() {
 #[test]
 fn crontab_survives_a_pipe_that_a_person_has_added() {
     let host = Host::new(REPORT);
-    let refusal = [("[ONE/every] ", ""), ("[NO/yes] ", ""), ("[YES/no] ", "no")];
+    let refusal = [
+        ("[ONE/every] ", ""),
+        ("[NO/yes] ", ""),
+        (PREFER, ""),
+        (ALERT, ""),
+        (INSTALL, "no"),
+    ];
     assert_eq!(
         answer(
             host.type_in("dblock crontab --install | crontab -"),

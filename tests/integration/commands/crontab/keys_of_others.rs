@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::install::{Host, answer};
+use super::install::{ALERT, Host, INSTALL, PREFER, answer};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::skip::skipped;
 
@@ -50,14 +50,19 @@ fn twin_on_another_host_is_named_and_never_retired() {
         "{at_other_times:?}"
     );
     let declared = declare_here(&host, &own).says(&[&format!("'# dblock: --key {twin}'")]);
-    assert!(!declared.told().contains("retire"), "{declared:?}");
+    assert!(
+        !declared.told().contains(&format!("retire {twin}")),
+        "{declared:?}"
+    );
 
     let answers = [
         ("[ONE/every] ", ""),
         ("[same/another] ", ""),
         ("Type same or another: ", "same"),
         ("[NO/yes] ", ""),
-        ("[YES/no] ", ""),
+        (PREFER, "no"),
+        (ALERT, "no"),
+        (INSTALL, ""),
     ];
     assert_eq!(
         answer(host.type_in("dblock crontab --install"), &answers),
@@ -81,7 +86,7 @@ fn without_an_answer_twins_stay_apart_and_the_user_is_told() {
 }
 
 #[test]
-fn retiring_is_advised_only_for_a_job_that_no_other_host_has() {
+fn the_advice_to_retire_a_key_says_whether_other_hosts_may_run_it() {
     let Some(host) = host("") else { return };
     let all = "@daily true alone\n@daily true declared\n@daily true started\n";
     let converted = declare_here(&host, all);
@@ -91,10 +96,18 @@ fn retiring_is_advised_only_for_a_job_that_no_other_host_has() {
     on_web_2(&host, &start.replace(" -- ", " --grace 1d -- "), "");
 
     let without = declare_here(&host, "");
-    for (line, is_advised) in lines.iter().zip([true, false, false]) {
+    for (line, is_shared) in lines.iter().zip([false, true, true]) {
         let mut told = without.told().lines();
         let about = told.find(|it| it.contains(key_in(line))).expect(line);
-        assert_eq!(about.contains("retire"), is_advised, "{about}");
+        assert_eq!(
+            about.contains("other hosts may run it"),
+            is_shared,
+            "{about}"
+        );
+        assert!(
+            about.contains(&format!("dblock retire {}", key_in(line))),
+            "{about}"
+        );
     }
 }
 

@@ -1,0 +1,459 @@
+//! The steps by which `--install` gets from the old crontab to the new one.
+
+use std::time::Duration;
+
+use anyhow::Error;
+
+use super::declare;
+use super::dialogue::Dialogue;
+use super::input::Input;
+use super::machine::Machine;
+use super::options::{options, program};
+use super::survey::{Stores, Survey};
+use crate::cli::CrontabArgs;
+use crate::config::ConfigError;
+use crate::crontab::{
+    self, Addition, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob, KeyDoubt, Mode,
+};
+use crate::crontab::{Placement, Proposal, Table};
+use crate::output::text::some_of;
+use crate::records::Conversion;
+use crate::schedule::Every;
+
+/// The shortest period for which a long TTL is proposed.
+const HOUR: Duration = Duration::from_secs(3600);
+
+pub(super) struct Installer<'a> {
+    pub args: &'a CrontabArgs,
+    pub input: &'a Input<'a>,
+    pub table: Table<'a>,
+    /// What identifies the crontab on every host.
+    pub name: &'a str,
+    pub machine: &'a Machine,
+    pub stores: Stores<'a>,
+    pub dialogue: Dialogue,
+}
+
+/// The crontab to install.
+#[derive(Default)]
+pub(super) struct Plan {
+    pub text: String,
+    /// What to say once it is installed.
+    pub remarks: Vec<String>,
+    /// The answers that a person has given now, for the other hosts.
+    pub answers: Option<Conversion>,
+    pub is_confirmed: bool,
+}
+
+/// The answers of one pass through the questions.
+struct Replies<'a> {
+    /// Those that are taken without asking.
+    adopted: Option<&'a Conversion>,
+    given: Conversion,
+}
+
+impl Replies<'_> {
+    /// Returns the adopted answer to a question, or else asks it.
+    fn get<T: Clone>(
+        &mut self,
+        field: fn(&mut Conversion) -> &mut Option<T>,
+        ask: impl FnOnce() -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        match self
+            .adopted
+            .and_then(|adopted| field(&mut adopted.clone()).take())
+        {
+            Some(answer) => Ok(answer),
+            None => Ok(field(&mut self.given).insert(ask()?).clone()),
+        }
+    }
+}
+
+impl Installer<'_> {
+    pub(super) fn wrap_jobs(&self) -> Result<Plan, Error> {
+        // A misspelt comment, for one, was probably meant to keep a job from being converted.
+        if let Some(slip) = self.table.slips.first() {
+            return Err(self.input.invalid(slip).into());
+        }
+        let program = program()?;
+        let options = options(self.args, &program, Mode::Install { reruns: false })?;
+        let proposals = crontab::propose(&self.table, &options, self.machine);
+        let proposals = proposals.map_err(|note| self.input.invalid(&note))?;
+
+        // Nobody should answer questions for a crontab that cannot be installed.
+        let proposed = self.draft(&Answers::from_proposals(&proposals), &options)?;
+        let survey = self.survey(&proposed)?;
+        for store in &survey.stores {
+            self.dialogue.say(store);
+        }
+        if let Some(earlier) = survey
+            .earlier_answers
+            .as_ref()
+            .filter(|it| self.can_adopt(it, &proposals))
+        {
+            let host = &earlier.host;
+            self.dialogue.say(&format!(
+                "this crontab has been converted on {host}, so dblock proposes the same"
+            ));
+            let plan = self.plan(
+                proposals.clone(),
+                options,
+                (&proposed, &survey),
+                Some(earlier),
+            )?;
+            self.dialogue.gap();
+            if self.dialogue.choose(
+                &format!("Install it as on {host}?"),
+                [("yes", true), ("no", false)],
+            )? {
+                return Ok(Plan {
+                    is_confirmed: true,
+                    ..plan
+                });
+            }
+        }
+        if proposals.iter().any(|proposal| proposal.is_new) {
+            self.dialogue.introduce();
+        }
+        self.plan(proposals, options, (&proposed, &survey), None)
+    }
+
+    /// Returns whether answers from another host are about this crontab. Unrelated ones may have the same
+    /// user, and the same jobs for upkeep.
+    fn can_adopt(&self, earlier: &Conversion, proposals: &[Proposal]) -> bool {
+        let is_answered = |proposal: &Proposal| {
+            earlier.one_host.contains(&proposal.checksum)
+                || (self.table.has_locked_job() && earlier.every_host.contains(&proposal.checksum))
+        };
+        let mut open = proposals.iter().filter(|proposal| proposal.is_open);
+        self.dialogue.asks && earlier.host != self.machine.name() && open.any(is_answered)
+    }
+
+    /// Goes through the questions, and shows the result. `survey` is that of the `proposed` crontab.
+    fn plan(
+        &self,
+        mut proposals: Vec<Proposal>,
+        mut options: ConvertOptions<'_>,
+        (proposed, survey): (&Draft, &Survey),
+        adopted: Option<&Conversion>,
+    ) -> Result<Plan, Error> {
+        let mut replies = Replies {
+            adopted,
+            given: Conversion::default(),
+        };
+        self.place_jobs(&mut proposals, &mut replies)?;
+        let mut answers = Answers::from_proposals(&proposals);
+        let placed = self.draft(&answers, &options)?;
+        let resurveyed = (placed.text != proposed.text)
+            .then(|| self.survey(&placed))
+            .transpose()?;
+        let survey = resurveyed.as_ref().unwrap_or(survey);
+        self.with_jobs(&placed.text, |jobs| {
+            self.settle_conflicts(survey, jobs, &placed, &proposals, &mut answers)
+        })?;
+        let settled = self.draft(&answers, &options)?;
+        // A key that has been replaced may have lost its last line.
+        let resurveyed = (settled.text != placed.text)
+            .then(|| self.survey(&settled))
+            .transpose()?;
+        let survey = resurveyed.as_ref().unwrap_or(survey);
+
+        let gets_lock =
+            |proposal: &&Proposal| proposal.is_new && proposal.placement == Placement::OneHost;
+        let new_lines = Vec::from_iter(
+            proposals
+                .iter()
+                .filter(gets_lock)
+                .map(|proposal| proposal.line),
+        );
+        if !new_lines.is_empty() {
+            let reruns = replies.get(|it| &mut it.reruns, || self.dialogue.wants_reruns())?;
+            options.mode = Mode::Install { reruns };
+        }
+        let long_ttl_lines = &self.long_ttl_lines(&settled, &new_lines, survey, &mut replies)?;
+        let draft = self.draft(
+            &answers,
+            &ConvertOptions {
+                long_ttl_lines,
+                ..options
+            },
+        )?;
+        let converted = self.read(&draft.text)?;
+        let additions = if self.dialogue.asks && !new_lines.is_empty() {
+            self.offer_additions(&converted, survey, &mut replies)?
+        } else {
+            Vec::new()
+        };
+
+        for change in crontab::changed_lines(&self.table, &converted) {
+            self.dialogue.show_change(&change);
+        }
+        for addition in &additions {
+            self.dialogue.show_addition(addition);
+        }
+        self.warn_of_mistakes(&draft)?;
+        let has_new_answers = self.dialogue.asks && replies.given != Conversion::default();
+        Ok(Plan {
+            text: converted.with(&additions),
+            remarks: Vec::from_iter(survey.remarks.iter().cloned()),
+            answers: has_new_answers.then(|| Conversion {
+                host: self.machine.name().to_owned(),
+                ..replies.given
+            }),
+            is_confirmed: false,
+        })
+    }
+
+    /// Shows the jobs that are not routine, and lets the user decide about them.
+    fn place_jobs(
+        &self,
+        proposals: &mut [Proposal],
+        replies: &mut Replies<'_>,
+    ) -> Result<(), Error> {
+        let mut left_by_adoption = Vec::new();
+        for proposal in proposals.iter_mut().filter(|proposal| !proposal.is_routine) {
+            let job = proposal.checksum;
+            match replies.adopted.filter(|_| proposal.is_open) {
+                Some(adopted) if adopted.one_host.contains(&job) => proposal.answer(true),
+                Some(adopted) if adopted.every_host.contains(&job) => {
+                    proposal.answer(false);
+                    left_by_adoption.push(proposal.line);
+                }
+                _ => {
+                    self.dialogue.decide(proposal)?;
+                    match (proposal.is_open, proposal.placement) {
+                        (false, _) => {}
+                        (true, Placement::OneHost) => replies.given.one_host.push(job),
+                        (true, Placement::EveryHost | Placement::Unchanged) => {
+                            replies.given.every_host.push(job)
+                        }
+                    }
+                }
+            }
+        }
+        match &left_by_adoption[..] {
+            [] => {}
+            [line] => self
+                .dialogue
+                .say(&format!("line {line} goes on running on every host")),
+            lines => self.dialogue.say(&format!(
+                "lines {} go on running on every host",
+                some_of(lines)
+            )),
+        }
+        Ok(())
+    }
+
+    /// Returns the lines of the `draft` that get a long TTL. `new_lines` are numbered as in the old crontab.
+    fn long_ttl_lines(
+        &self,
+        draft: &Draft,
+        new_lines: &[usize],
+        survey: &Survey,
+        replies: &mut Replies<'_>,
+    ) -> Result<Vec<usize>, Error> {
+        let qualifies = |job: &&ExpectedJob<'_>| {
+            let is_rare =
+                matches!(&job.every, Every::Calendar(calendar) if calendar.gaps().0 >= HOUR);
+            let is_new = job
+                .lines
+                .iter()
+                .all(|line| new_lines.contains(&draft.original_line(*line)));
+            is_new && is_rare && !job.has_ttl
+        };
+        if !self.dialogue.asks {
+            return Ok(Vec::new());
+        }
+        let lines = self.with_jobs(&draft.text, |jobs| {
+            let jobs = survey.may_get_long_ttl.iter().map(|index| &jobs[*index]);
+            Ok(Vec::from_iter(
+                jobs.filter(qualifies).flat_map(|job| job.lines.clone()),
+            ))
+        })?;
+        let is_wanted = !lines.is_empty()
+            && replies.get(|it| &mut it.long_ttl, || self.dialogue.wants_long_ttl())?;
+        Ok(if is_wanted { lines } else { Vec::new() })
+    }
+
+    /// Offers the lines for a preferred host and for alerts. Whoever has declined one is not asked again
+    /// for each further job.
+    fn offer_additions(
+        &self,
+        converted: &Table<'_>,
+        survey: &Survey,
+        replies: &mut Replies<'_>,
+    ) -> Result<Vec<Addition>, Error> {
+        let earlier = survey
+            .earlier_answers
+            .as_ref()
+            .filter(|_| self.table.has_locked_job());
+        let earlier = earlier.cloned().unwrap_or_default();
+        let mut additions = Vec::new();
+        let own_name = self.machine.name();
+        let has_declined = earlier.prefer.as_deref() == Some("");
+        if !has_declined && !survey.has_preference && converted.line_to_prefer(own_name).is_some() {
+            let host = earlier.prefer.as_deref().unwrap_or(own_name);
+            let ask = || {
+                Ok(if self.dialogue.wants_to_prefer(host)? {
+                    host
+                } else {
+                    ""
+                }
+                .to_owned())
+            };
+            let host = replies.get(|it| &mut it.prefer, ask)?;
+            additions.extend(converted.line_to_prefer(&host).filter(|_| !host.is_empty()));
+        }
+        if let Some(line) = converted
+            .line_to_alert()
+            .filter(|_| earlier.alert != Some(false))
+            && replies.get(|it| &mut it.alert, || self.dialogue.wants_alerts())?
+        {
+            additions.push(line);
+        }
+        Ok(additions)
+    }
+
+    fn settle_conflicts(
+        &self,
+        survey: &Survey,
+        jobs: &[ExpectedJob<'_>],
+        draft: &Draft,
+        proposals: &[Proposal],
+        answers: &mut Answers,
+    ) -> Result<(), Error> {
+        for (index, key_doubt) in &survey.key_doubts {
+            let job = &jobs[*index];
+            let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
+            let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
+            let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
+            if let Some(key) = self.settle(key_doubt, job, &of_job)? {
+                for line in lines {
+                    answers.set_key(line, &key);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the key that the comments of a job are to name, if there is an answer to record.
+    fn settle(
+        &self,
+        key_doubt: &KeyDoubt,
+        job: &ExpectedJob<'_>,
+        lines: &[&Proposal],
+    ) -> Result<Option<String>, Error> {
+        let is_clash = *key_doubt == KeyDoubt::Taken;
+        // A comment that names the key is the answer about its twins.
+        let is_answered = lines.iter().any(|line| line.has_named_key);
+        if is_answered && !is_clash {
+            return Ok(None);
+        }
+        let own_key = job.key.to_string();
+        let other_key = declare::other_key(key_doubt, &job.key, self.name);
+        // Two keys lose no run, whatever the truth is. But a key that is in use stays, because the
+        // other hosts have it too.
+        let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
+        let can_change_key = !is_answered && job.is_converted;
+        let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
+        let mut clauses = vec![declare::finding(key_doubt, &job.key)];
+        if !is_open {
+            clauses.push(declare::remedy(key_doubt, job, self.name));
+        } else if is_clash {
+            clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
+        } else {
+            clauses.push("as the same job it gets that key, and needs the same command".into());
+            clauses.push("as another job it keeps its own key, and both run".into());
+        }
+        self.dialogue
+            .despite_quiet()
+            .about(lines[0].line, &lines[0].text, &clauses);
+        if !is_open {
+            return Ok(None);
+        }
+        let same_first = "  Is it the same job, or another one?";
+        let key = match key_doubt {
+            // Whoever presses Enter out of habit would get a job that runs twice.
+            KeyDoubt::Twin(_) => {
+                Dialogue::insist(same_first, [("same", &other_key), ("another", &own_key)])
+            }
+            KeyDoubt::Taken if proposes_other_key => self.dialogue.choose(
+                "  Is it another job, or the same one?",
+                [("another", &other_key), ("same", &own_key)],
+            ),
+            KeyDoubt::Taken => self
+                .dialogue
+                .choose(same_first, [("same", &own_key), ("another", &other_key)]),
+        };
+        Ok(Some(key?.clone()))
+    }
+
+    /// Shows what `--check` would fail for, and which jobs no longer keep out of each other's way. Neither
+    /// stops the installation.
+    fn warn_of_mistakes(&self, draft: &Draft) -> Result<(), Error> {
+        let table = self.read(&draft.text)?;
+        let mut notes = crontab::check(&table, self.machine);
+        for note in &mut notes {
+            note.line = draft.original_line(note.line);
+        }
+        if draft.text != self.input.text {
+            notes.extend(crontab::shared_flocks(&table, |line| {
+                draft.original_line(line)
+            }));
+        }
+        if !notes.is_empty() {
+            self.dialogue.gap();
+        }
+        for note in &notes {
+            self.dialogue
+                .say(&format!("warning: {}", self.input.describe(note)));
+        }
+        Ok(())
+    }
+
+    /// Returns the crontab without dblock.
+    pub(super) fn unwrap_jobs(&self) -> Result<Plan, Error> {
+        let edit = crontab::undo(&self.table).map_err(|note| self.input.invalid(&note))?;
+        for note in &edit.notes {
+            self.dialogue.say(&self.input.describe(note));
+        }
+        let remark = "the store still expects these jobs; once no host runs one under its key, \
+                      'dblock retire KEY' ends that";
+        let remark = (edit.text != self.input.text).then(|| remark.to_owned());
+        Ok(Plan {
+            text: edit.text,
+            remarks: Vec::from_iter(remark),
+            ..Plan::default()
+        })
+    }
+
+    pub(super) fn declare(&self, plan: &Plan) -> Result<usize, Error> {
+        self.with_jobs(&plan.text, |jobs| {
+            self.stores.declare(jobs, plan.answers.as_ref())
+        })
+    }
+
+    fn survey(&self, draft: &Draft) -> Result<Survey, Error> {
+        self.with_jobs(&draft.text, |jobs| self.stores.survey(jobs))
+    }
+
+    fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {
+        let draft = answers.apply(&self.table, options, self.machine);
+        draft.map_err(|note| self.input.invalid(&note))
+    }
+
+    fn read<'text>(&self, text: &'text str) -> Result<Table<'text>, ConfigError> {
+        let table = Table::read(text, Some(self.table.format), self.machine);
+        table.map_err(|note| self.input.invalid(&note))
+    }
+
+    /// Calls `task` with the scheduled jobs of a converted text.
+    fn with_jobs<T>(
+        &self,
+        text: &str,
+        task: impl FnOnce(&[ExpectedJob<'_>]) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let table = self.read(text)?;
+        task(&crontab::expected(&table).map_err(|note| self.input.invalid(&note))?)
+    }
+}

@@ -1,0 +1,42 @@
+//! Finds jobs that keep out of each other's way with flock(1). Under dblock they may run on two hosts,
+//! each of which has its own file.
+
+use std::collections::BTreeMap;
+
+use crate::crontab::note::LineNote;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::Locked;
+use crate::crontab::read::steps::flocked_files;
+use crate::crontab::read::table::Table;
+use crate::system::shell::quote;
+
+/// Returns a note for each file that several jobs of a converted crontab lock. It is about the first
+/// of their lines, and `number` gives the numbers by which the user knows the others.
+pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) -> Vec<LineNote> {
+    let mut jobs_by_file: BTreeMap<String, Vec<&JobLine<'_>>> = BTreeMap::new();
+    for job in &table.jobs {
+        for file in flocked_files(&job.tokens) {
+            jobs_by_file.entry(file).or_default().push(job);
+        }
+    }
+    let key = |job: &JobLine<'_>| Locked::of(job)?.value("key").map(str::to_owned);
+    let mut notes = Vec::new();
+    for (file, jobs) in jobs_by_file {
+        // The lines of one key exclude each other, and those without a key run where they always have.
+        let first_key = key(jobs[0]);
+        let Some(other) = jobs.iter().find(|job| key(job) != first_key) else {
+            continue;
+        };
+        notes.push(LineNote::new(
+            number(jobs[0].line),
+            format!(
+                "this job and that of line {} lock {file} with flock, which does not keep them apart on two \
+                 hosts; in both, write 'dblock run --key {} --wait --' in place of flock and its file, or for \
+                 flock -n the same without --wait",
+                number(other.line),
+                quote(&file)
+            ),
+        ));
+    }
+    notes
+}

@@ -1,0 +1,110 @@
+//! `--prefer`: a host lets those that are preferred to it ask for the lock first.
+//!
+//! That is all. So hosts need not agree on the list, and one that is dead only delays the job.
+
+use std::time::Duration;
+
+use super::due::Due;
+
+/// How much earlier a host asks than the next one.
+const HEAD_START: Duration = Duration::from_secs(10);
+
+/// No host waits for more head starts than this.
+const STEPS_MAX: usize = 3;
+
+/// What the list of preferred hosts means to a host that is not the first in it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Preference {
+    /// The first host, as the user has written it.
+    pub favourite: String,
+    /// How many head starts this host waits for, and how many the last one does.
+    steps: u32,
+    last_step: u32,
+}
+
+impl Preference {
+    /// Returns `None` if no host is preferred to this one. Any text is a list, because earlier versions
+    /// accept the variable whatever it holds.
+    pub(crate) fn of(list: &str, host: &str) -> Option<Self> {
+        let names = list.split(|letter: char| ",\"'".contains(letter) || letter.is_whitespace());
+        let names = Vec::from_iter(names.filter(|name| !name.is_empty()));
+        let place = names.iter().position(|name| is_name_of(name, host));
+        let steps = |count: usize| u32::try_from(count.min(STEPS_MAX)).unwrap_or_default();
+        Some(Self {
+            favourite: (*names.first().filter(|_| place != Some(0))?).to_owned(),
+            steps: steps(place.unwrap_or(names.len())),
+            last_step: steps(names.len()),
+        })
+    }
+}
+
+/// Either may lack its domain. But two names in different domains are two hosts.
+fn is_name_of(name: &str, host: &str) -> bool {
+    let [name, host] = [name, host].map(|text| text.trim_end_matches('.').to_lowercase());
+    let is_short_for = |short: &str, full: &str| full.split('.').next() == Some(short);
+    name == host || is_short_for(&name, &host) || is_short_for(&host, &name)
+}
+
+impl Due {
+    /// Returns how long this start leaves the job to the preferred hosts.
+    pub(crate) fn head_start_of_others(&self) -> Duration {
+        match &self.preference {
+            Some(preference) if !self.attended => {
+                HEAD_START.min(self.slack() / preference.last_step) * preference.steps
+            }
+            _ => Duration::ZERO,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{hourly, start_of_line};
+
+    fn seconds(mut due: Due, list: &str, host: &str) -> f64 {
+        due.preference = Preference::of(list, host);
+        due.head_start_of_others().as_secs_f64()
+    }
+
+    #[test]
+    fn each_host_lets_ten_seconds_more_pass_up_to_thirty() {
+        let wait = |list, host| seconds(hourly(60), list, host);
+        assert_eq!(
+            ["a", "b", "c", "d", "e"].map(|host| wait("a,b, c d", host)),
+            [0.0, 10.0, 20.0, 30.0, 30.0]
+        );
+        assert_eq!(["a", "", ","].map(|list| wait(list, "b")), [10.0, 0.0, 0.0]);
+    }
+
+    #[test]
+    fn a_short_period_grace_or_wait_shortens_the_steps_and_keeps_their_order() {
+        let minutely = || start_of_line("x", "* * * * *", 60);
+        assert_eq!(
+            ["b", "c"].map(|host| seconds(minutely(), "a,b", host)),
+            [7.5, 15.0]
+        );
+        let (mut strict, mut hurried, mut by_hand) = (hourly(60), hourly(60), hourly(60));
+        strict.grace = Some(Duration::from_secs(4));
+        hurried.latest_start = Some(Duration::from_secs(6));
+        by_hand.attended = true;
+        assert_eq!(
+            [strict, hurried, by_hand].map(|due| seconds(due, "a", "b")),
+            [2.0, 3.0, 0.0]
+        );
+    }
+
+    #[test]
+    fn a_name_matches_in_any_case_with_or_without_its_domain() {
+        for (name, host) in [
+            ("WEB-1", "web-1.example"),
+            ("web-1.example.", "Web-1"),
+            ("a.b", "A.B"),
+        ] {
+            assert_eq!(Preference::of(name, host), None, "{name}");
+        }
+        for (name, host) in [("web-1", "web-10"), ("web-1.staging", "web-1.example")] {
+            assert!(Preference::of(name, host).is_some(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! The extended attributes of a file, which hold its access control list and SELinux's label: see xattr(7).
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+
+use rustix::fs::{XattrFlags, fgetxattr, flistxattr, fremovexattr, fsetxattr};
+use rustix::io::Errno;
+
+/// The longest list of names, and the longest value, in bytes.
+const SIZE_MAX: usize = 64 << 10;
+
+/// These vouch for a file's contents, so the kernel makes them anew.
+const OF_CONTENTS: [&[u8]; 2] = [b"security.ima", b"security.evm"];
+
+/// Gives a new file the attributes of another, in place of those that it has inherited.
+pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
+    let (wanted, inherited) = (read(from)?, read(to)?);
+    for name in inherited.keys().filter(|name| !wanted.contains_key(*name)) {
+        // A label cannot be removed, and the old file did without one.
+        fremovexattr(to, &**name).ok();
+    }
+    for (name, value) in wanted
+        .iter()
+        .filter(|(name, value)| inherited.get(*name) != Some(value))
+    {
+        fsetxattr(to, &**name, value, XattrFlags::empty()).map_err(|error| {
+            let name = String::from_utf8_lossy(name);
+            io::Error::other(format!("cannot keep its attribute {name}: {error}"))
+        })?;
+    }
+    Ok(())
+}
+
+fn read(file: &File) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
+    let (mut names, mut value) = (vec![0_u8; SIZE_MAX], vec![0_u8; SIZE_MAX]);
+    let length = match flistxattr(file, &mut names[..]) {
+        Err(Errno::NOTSUP) => 0,
+        listed => listed?,
+    };
+    let mut attributes = BTreeMap::new();
+    for name in names[..length].split(|byte| *byte == 0) {
+        if !name.is_empty() && !OF_CONTENTS.contains(&name) {
+            let length = fgetxattr(file, name, &mut value[..])?;
+            attributes.insert(name.to_vec(), value[..length].to_vec());
+        }
+    }
+    Ok(attributes)
+}

@@ -1,0 +1,256 @@
+//! What `--install` says and offers, so that a crontab which was written for one machine works on several.
+
+use std::fs::{self, File};
+use std::os::unix::fs::symlink;
+use std::time::SystemTime;
+
+use rustix::fs::{XattrFlags, getxattr, setxattr};
+
+use super::install::{ALERT, Host, INSTALL, PREFER, answer};
+use crate::support::PASSWORD;
+use crate::support::dblock::PROGRAM;
+use crate::support::pty::Terminal;
+use crate::support::store::TestStore;
+
+const CRONTAB: &str = "\
+0 2 * * * /opt/dump.sh
+*/5 * * * * /opt/sync.sh
+0 3 * * * restic backup /etc
+0 4 * * * logrotate /etc/app.conf
+";
+
+const ONE: &str = "[ONE/every] ";
+const RERUN: &str = "[NO/yes] ";
+const TTL: &str = "less often? [YES/no] ";
+
+fn on_server(crontab: &str, settings: &str) -> Host {
+    let host = Host::with(TestStore::on_server(), crontab);
+    let url = host.store.url();
+    host.configure(&format!(
+        "url = '{url}'\npassword = '{PASSWORD}'\n{settings}"
+    ));
+    host
+}
+
+/// Starts the dialogue under another host name.
+fn install_on(host: &Host, name: &str) -> Terminal {
+    host.type_in(&format!(
+        "unshare -ru sh -c 'hostname {name} && dblock crontab --install'"
+    ))
+}
+
+#[test]
+fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
+    let host = on_server(CRONTAB, "");
+    let first = [
+        (ONE, ""),
+        (ONE, ""),
+        (ONE, "every"),
+        ("[EVERY/one] ", ""),
+        (RERUN, ""),
+        (TTL, ""),
+        (PREFER, ""),
+        (ALERT, ""),
+        (INSTALL, ""),
+    ];
+    assert_eq!(answer(install_on(&host, "web-1"), &first), 0);
+    let converted = host.read("installed");
+    let lines = Vec::from_iter(converted.lines());
+    assert_eq!(lines[0], "DBLOCK_PREFER=web-1");
+    assert!(
+        lines[1].contains("--tries 1 --ttl 5m -- /opt/dump.sh"),
+        "{converted}"
+    );
+    assert!(
+        lines[2].contains("--tries 1 -- /opt/sync.sh"),
+        "{converted}"
+    );
+    assert_eq!(lines[3], format!("*/5 * * * * {PROGRAM} alert"));
+    assert_eq!(converted.matches("# dblock: skip").count(), 2);
+
+    host.write("installed", CRONTAB, 0o600);
+    assert_eq!(
+        answer(
+            install_on(&host, "web-2"),
+            &[("Install it as on web-1? [YES/no] ", "")]
+        ),
+        0
+    );
+    assert_eq!(host.read("installed"), converted);
+    // A copy of the result needs no answer at all.
+    assert_eq!(answer(install_on(&host, "web-3"), &[]), 0);
+    assert_eq!(host.declared_keys().len(), 2);
+
+    // Whoever declines is asked, and so is whoever has a job of their own.
+    host.write("installed", CRONTAB, 0o600);
+    let mut declining = install_on(&host, "web-3");
+    declining.expect("as on web-1? [YES/no] ");
+    declining.line("no");
+    assert_eq!(
+        answer(declining, &[&first[..8], &[(INSTALL, "no")]].concat()),
+        64
+    );
+    host.write(
+        "installed",
+        &format!("{CRONTAB}0 5 * * * /opt/own.sh\n"),
+        0o600,
+    );
+    assert_eq!(
+        answer(
+            install_on(&host, "web-3"),
+            &[(ONE, ""), ("as on web-1? [YES/no] ", "")]
+        ),
+        0
+    );
+    assert!(host.read("installed").contains("--ttl 5m -- /opt/own.sh"));
+}
+
+#[test]
+fn the_dialogue_proposes_nothing_that_the_settings_or_the_crontab_have() {
+    let host = on_server(
+        "0 2 * * * /opt/dump.sh\n*/5 * * * * dblock alert\n",
+        "[run]\nttl = '1m'\nprefer = 'web-2'",
+    );
+    assert_eq!(
+        answer(
+            install_on(&host, "web-1"),
+            &[(ONE, ""), (RERUN, ""), (INSTALL, "")]
+        ),
+        0
+    );
+    assert_eq!(host.read("installed").lines().count(), 2);
+}
+
+#[test]
+fn without_questions_the_risks_are_named_and_only_what_is_new_is_shown() {
+    let host = on_server(CRONTAB, "");
+    host.install("--yes").code(0).says(&[
+        "another host each time",
+        "backs up",
+        "DBLOCK_PREFER",
+        "interrupted",
+        "--at-most-once",
+    ]);
+    let converted = host.read("installed");
+    assert!(
+        !["PREFER", "--ttl", "alert", "at-most-once"]
+            .iter()
+            .any(|word| converted.contains(word)),
+        "{converted}"
+    );
+
+    host.write(
+        "installed",
+        &(converted + "0 5 * * * /opt/added.sh\n"),
+        0o600,
+    );
+    let second = host.install("--yes").code(0).says(&["added.sh"]);
+    assert!(
+        !["dump.sh", "logrotate"]
+            .iter()
+            .any(|word| second.told().contains(word)),
+        "{second:?}"
+    );
+}
+
+#[test]
+fn a_key_that_loses_its_last_line_is_named_for_retirement() {
+    let edits: [fn(&str) -> String; 4] = [
+        |_| String::new(),
+        |_| "@reboot /opt/warm-up.sh\n".to_owned(),
+        |line| line.replacen("0 2 * * *", "0 0 31 2 *", 1),
+        |line| format!("# dblock: skip\n{line}"),
+    ];
+    for edit in edits {
+        let host = Host::new("0 2 * * * /opt/report.sh\n");
+        host.install("--yes").code(0);
+        host.write("installed", &edit(&host.read("installed")), 0o600);
+        host.install("--yes")
+            .code(0)
+            .says(&["dblock retire report-5a19"]);
+    }
+}
+
+#[test]
+fn the_advice_about_a_password_works_if_it_is_followed() {
+    let host = Host::with(TestStore::on_server(), CRONTAB);
+    let refusal = host
+        .install("--yes")
+        .code(78)
+        .says(&["password-file = \"PATH\""]);
+    assert!(!refusal.told().contains("DBLOCK_PASSWORD"), "{refusal:?}");
+    host.write("secret", PASSWORD, 0o600);
+    let (secret, url) = (host.store.file("secret"), host.store.url());
+    host.configure(&format!(
+        "password-file = \"{}\"\nurl = '{url}'",
+        secret.display()
+    ));
+    host.install("--yes").code(0);
+}
+
+#[test]
+fn a_file_keeps_its_attributes_and_cron_sees_a_change_beside_its_link() {
+    let host = Host::new("");
+    let [file, folder, link] = ["app", "cron.d", "cron.d/app"].map(|name| host.store.file(name));
+    host.write("app", CRONTAB, 0o644);
+    setxattr(&file, "user.origin", b"deployment", XattrFlags::empty()).expect("an attribute");
+    fs::create_dir(&folder).expect("a directory");
+    symlink(&file, &link).expect("a link");
+    File::open(&folder)
+        .and_then(|it| it.set_modified(SystemTime::UNIX_EPOCH))
+        .expect("a time");
+
+    host.install("--yes --format user cron.d/app").code(0);
+    assert!(link.is_symlink() && host.read("app").contains("--every"));
+    let mut value = [0_u8; 10];
+    getxattr(&file, "user.origin", &mut value[..]).expect("the attribute");
+    assert_eq!(&value, b"deployment");
+    assert!(
+        folder
+            .metadata()
+            .and_then(|it| it.modified())
+            .expect("a time")
+            > SystemTime::UNIX_EPOCH
+    );
+}
+
+#[test]
+fn jobs_that_share_a_flock_are_told_what_to_write_instead() {
+    let host = Host::new(
+        "0 0 * * * flock -w 9 /run/data.lock /opt/import\n@hourly cd /srv && flock /run/data.lock ./reindex\n@daily flock /run/own.lock /opt/other\n",
+    );
+    let advice = [
+        "line 1: this job and that of line 2",
+        "dblock run --key /run/data.lock --wait --",
+    ];
+    host.shell("crontab -l | dblock crontab")
+        .run()
+        .code(0)
+        .says(&advice);
+    let installed = host.install("--yes").code(0).says(&advice);
+    assert_eq!(
+        installed.told().matches("does not keep them apart").count(),
+        1
+    );
+}
+
+#[test]
+fn a_pipe_into_crontab_leaves_one_copy_although_nothing_changes() {
+    for options in ["--yes", "--yse", ""] {
+        let host = Host::new("@reboot /opt/warm-up.sh\n");
+        for _ in 0..2 {
+            host.shell(&format!("dblock crontab --install {options} | cat"))
+                .run()
+                .code(0);
+        }
+        let copies = host
+            .backups()
+            .into_iter()
+            .map(|path| fs::read_to_string(path).expect("a copy"));
+        assert_eq!(
+            Vec::from_iter(copies),
+            ["@reboot /opt/warm-up.sh\n"],
+            "{options}"
+        );
+    }
+}

@@ -1,0 +1,117 @@
+//! `--prefer`: jobs stay on one host while that is up, and all move to the same one when it is not.
+
+use std::time::Duration;
+
+use nix::sys::signal::Signal::SIGTERM;
+
+use crate::support::fleet::{Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet};
+use crate::support::running::Running;
+use crate::support::{assert_in_time, wait};
+
+on_every_fleet!(timing_jobs_run_on_the_first_preferred_host_that_is_up);
+
+const JOBS: usize = 3;
+
+fn start(fleet: &Fleet, host: &str, prefer: &str, options: &str) -> Running {
+    let line = format!("dblock run {options} -- hostname");
+    fleet
+        .shell_on(host, &line)
+        .env("DBLOCK_PREFER", prefer)
+        .start()
+}
+
+fn timing_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
+    let every = due_half_a_day_ago();
+    for (round, hosts) in [&["web-3", "web-2", "web-1"][..], &["web-3", "web-2"]]
+        .iter()
+        .enumerate()
+    {
+        let mut starts = Vec::new();
+        for host in *hosts {
+            // The hosts that come last have to win.
+            let line =
+                |job| format!("--key $K-{round}-{job} {every} --grace 1d --trigger scheduled");
+            let every_job = (0..JOBS).map(line);
+            starts.extend(every_job.map(|line| start(fleet, host, "WEB-1,web-2.example", &line)));
+        }
+        let outputs = starts
+            .into_iter()
+            .map(|start| start.wait_within(Duration::from_secs(60)).code(0).quiet());
+        let ran = String::from_iter(outputs.map(|output| output.text().to_owned()));
+        assert_eq!(ran.lines().count(), JOBS, "{ran}");
+        let favourite = hosts.last().expect("a host");
+        assert_in_time!(ran.lines().all(|host| host == *favourite), "{ran}");
+    }
+}
+
+#[test]
+fn a_preference_delays_neither_a_person_nor_a_job_without_a_schedule() {
+    let fleet = Fleet::embedded();
+    fleet.at("01-04 02:00");
+    for options in [
+        &format!("--key a {NIGHTLY} --trigger manual"),
+        "--key b",
+        &format!("--key c {NIGHTLY} --prefer web-2"),
+        &format!("--key d {NIGHTLY} --prefer ''"),
+    ] {
+        let output = start(&fleet, "web-2", "web-1", &format!("-v {options}"))
+            .wait()
+            .code(0)
+            .stdout("web-2\n");
+        assert!(!output.told().contains("go first"), "{output:?}");
+    }
+}
+
+#[test]
+fn the_variable_overrides_the_settings() {
+    let fleet = Fleet::embedded();
+    let settings = fleet.store.file("config.toml");
+    std::fs::write(&settings, "[run]\nprefer = 'web-1'\n").expect("a file");
+    let waits = |key, variable| {
+        let options = format!("-v --key {key} --every 10s --config {}", settings.display());
+        start(&fleet, "web-2", variable, &options)
+            .wait()
+            .code(0)
+            .told()
+            .contains("go first")
+    };
+    assert_eq!([waits("a", ""), waits("b", "web-2")], [true, false]);
+}
+
+#[test]
+fn a_signal_ends_the_wait_for_the_preferred_host() {
+    let fleet = Fleet::embedded();
+    let waiting = start(
+        fleet.at("01-04 02:00"),
+        "web-2",
+        "a,b,c",
+        &format!("-v --key k {NIGHTLY}"),
+    );
+    wait::until("the wait", || {
+        wait::check(waiting.facts().contains("go first"), waiting.facts())
+    });
+    waiting.signal(SIGTERM);
+    waiting.wait().signal(SIGTERM).stdout("");
+}
+
+#[test]
+fn status_and_doctor_name_a_preferred_host_that_does_not_run_the_job() {
+    let fleet = Fleet::embedded();
+    let night = |day, host| {
+        let options = format!("--key $K {NIGHTLY} --grace 4s");
+        start(
+            fleet.at(&format!("01-0{day} 02:00")),
+            host,
+            "web-9",
+            &options,
+        )
+        .wait()
+        .code(0)
+        .quiet();
+        ["status $K", "doctor"]
+            .map(|command| fleet.dblock(command).text().contains("web-9 is preferred"))
+    };
+    assert_eq!(night(4, "web-1"), [true; 2]);
+    assert_eq!(fleet.alerts(), [""; 0]);
+    assert_eq!(night(5, "web-9"), [false; 2]);
+}
