@@ -17,7 +17,7 @@ use self::files::{MemoryFile, OutageMark};
 use self::ledger_lock::LedgerLock;
 use self::ledgers::StoredLedger;
 use self::receiver::{Receiver, Undelivered};
-use super::listing::{FormerKeys, RowFilter, keys_in_use, read_runs, survey_with_output};
+use super::listing::{FormerKeys, RowFilter, keys_in_use, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::config::ConfigError;
@@ -199,15 +199,11 @@ impl Alert {
         now: StoreTime,
     ) -> Result<Overview, Error> {
         self.filter.former_keys = FormerKeys::FailedWithin(self.memory.unreported_time(now));
-        let mut overview = survey_with_output(&mut self.session, &self.filter)?;
+        self.filter.watched_keys = known.cloned().collect();
+        let overview = survey_with_output(&mut self.session, &self.filter)?;
         if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
             return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
-        }
-        if overview.omits_old_keys {
-            let is_unread = |key: &&Key| !overview.has(key) && !overview.pasts.contains_key(key);
-            let unread = Vec::from_iter(known.filter(is_unread).cloned());
-            read_runs(&mut self.session, &unread, &mut overview)?;
         }
         Ok(overview)
     }

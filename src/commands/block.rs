@@ -13,7 +13,7 @@ use super::session::{Session, required_key};
 use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
 use crate::exit::{Exit, Status};
-use crate::lock::{Claimant, Entry, Holder, Key, Kind, State};
+use crate::lock::{Claimant, Holder, Key, Kind, State};
 use crate::output::text::some_of;
 use crate::output::{self, Console, on_key};
 use crate::records::Ledger;
@@ -173,10 +173,7 @@ fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session
         .ask(|store| store.amend(key, &schedule::note_block))
         .ok();
-    operator_entries::record_next(session, key, |grant| {
-        Entry::of_block(grant, by.clone(), what)
-    })
-    .ok();
+    operator_entries::record_command(session, key, by.clone(), what).ok();
 }
 
 /// Prints a line with the keys that are in some state, if there are any.

@@ -240,7 +240,7 @@ fn follow(
     let mut polled = clock::now();
     let id = |entry: &Entry| entry.grant.clone();
     // Recent entries that the first query excludes must not show up as new.
-    let recent = session.store()?.history(&since(polled))?;
+    let recent = reader::read(session.store()?, &since(polled))?;
     let mut known: HashSet<Grant> = recent.iter().map(id).collect();
     let print = |session: &mut Session, entries: &[Entry]| -> Result<(), Error> {
         let quoted = if args.json { entries } else { &[] };
@@ -265,7 +265,7 @@ fn follow(
     let mut is_failing = false;
     while !interrupt.wait(FOLLOW_INTERVAL) {
         let poll = clock::now();
-        match session.store()?.history(&since(polled)) {
+        match reader::read(session.store()?, &since(polled)) {
             Ok(mut entries) => {
                 polled = poll;
                 is_failing = false;

@@ -8,7 +8,6 @@ use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
 use crate::exit::Exit;
-use crate::health::RUNS;
 use crate::lock::{Ends, Query};
 use crate::output;
 use crate::store::StoreError;
@@ -53,14 +52,8 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     let mut named = Vec::new();
     for key in &keys {
         let mut last = |ends| {
-            // The latest entries may be commands of an operator.
-            let limit = if ends == Ends::All { RUNS } else { 1 };
-            let query = Query {
-                limit,
-                ..Query::last(key, ends)
-            };
-            let entries = session.optional(|store| store.history(&query));
-            entries.map(|entries| entries.iter().rfind(|it| !it.is_by_operator())?.end_time())
+            let entries = session.optional(|store| store.history(&Query::last(key, ends)));
+            entries.map(|entries| entries.last()?.end_time())
         };
         named.push(NamedKey {
             facts: overview.facts(key),

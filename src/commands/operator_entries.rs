@@ -7,7 +7,7 @@
 use anyhow::Error;
 
 use super::session::Session;
-use crate::lock::{End, Ends, Entry, Grant, Key, Owner, Query, State, Token};
+use crate::lock::{Claimant, End, Ends, Entry, Grant, Key, Owner, Query, State, Token};
 use crate::store;
 
 /// Moves the expired leases of a key to the history. Returns whether there were any.
@@ -18,6 +18,18 @@ pub(super) fn clear_expired(session: &mut Session, key: &Key) -> Result<bool, Er
         session.give_back(&row.grant, End::Dropped, Entry::given_back(row).as_ref())?;
     }
     Ok(!expired.is_empty())
+}
+
+/// Records a command that changes nothing about a key's runs.
+pub(super) fn record_command(
+    session: &mut Session,
+    key: &Key,
+    by: Claimant,
+    what: &str,
+) -> Result<(), Error> {
+    record_next(session, &Entry::key_of_commands(key), |_| {
+        Entry::of_command(key, by, what)
+    })
 }
 
 /// Adds an entry after a key's last one, even within the same millisecond. `make` gets the grant of

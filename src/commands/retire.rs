@@ -24,7 +24,11 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         console.warn(&format_args!("warning: {advice}"));
     }
     let had_expired = operator_entries::clear_expired(&mut session, key)?;
-    if !was_known && !had_expired && !is_failing(&mut session, key)? {
+    let overview = survey(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
+    let has_failed = overview.facts(key).past.failures > 0;
+    // One failure is trouble only for a job that has a schedule.
+    let is_failing = has_failed && overview.diagnoses.contains_key(key);
+    if !was_known && !had_expired && !is_failing {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!(
             "\"{key}\" has no schedule, and nothing else to retire{hint}"
@@ -32,7 +36,11 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         return Ok(Status::NotHeld.into());
     }
     let who = config::claimant(&["dblock".into(), "retire".into()], None);
-    operator_entries::record_next(&mut session, key, |grant| Entry::retirement(grant, who))?;
+    if has_failed {
+        operator_entries::record_next(&mut session, key, |grant| Entry::retirement(grant, who))?;
+    } else {
+        operator_entries::record_command(&mut session, key, who, Entry::RETIRED)?;
+    }
     let effect = if has_marks {
         ", and --once and --order start afresh"
     } else {
@@ -48,12 +56,6 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     }
     advise_of_run_in_progress(&mut session, key);
     Ok(Exit::SUCCESS)
-}
-
-/// Returns whether a job without a schedule is in trouble because its last runs have failed.
-fn is_failing(session: &mut Session, key: &Key) -> Result<bool, Error> {
-    let overview = survey(session, &RowFilter::of_keys(vec![key.clone()]))?;
-    Ok(overview.facts(key).past.failures > 0 && overview.diagnoses.contains_key(key))
 }
 
 fn advise_of_run_in_progress(session: &mut Session, key: &Key) {

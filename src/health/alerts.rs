@@ -42,7 +42,7 @@ pub(crate) fn updates_for(
     let mut updates = Vec::new();
     for key in keys_to_compare(overview, known) {
         let before = known.get(key).cloned().unwrap_or_default();
-        let causes = memory.causes(key, &before);
+        let causes = memory.causes(overview.facts(key), &before);
         let mut update = story::continue_story(overview, key, before.clone(), causes, now);
         restarts::add_to(&mut update, overview.facts(key), receiver);
         let suspicion = overview

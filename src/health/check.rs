@@ -52,6 +52,10 @@ impl CheckResult {
         if let Some(diagnosis) = diagnosis {
             text += &format!(": {}, {}", diagnosis.kind, diagnosis.headline);
             // The line cannot contain a bar, and replacing it would change the command.
+            let mut diagnosis = diagnosis.clone();
+            diagnosis
+                .follow_ups
+                .retain(|follow_up| !follow_up.step.to_string().contains('|'));
             let advice = diagnosis.advice();
             if !advice.contains('|') {
                 text += &format!(", do now: {advice}");

@@ -184,10 +184,12 @@ impl Entry {
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
 
     /// The `reason` of the entry that `dblock retire` adds. It is a stored format as well.
-    const RETIRED: &str = "retired";
+    pub(crate) const RETIRED: &str = "retired";
 
     /// How the `reason` of the entry that `dblock resolve` adds begins. That too is a stored format.
     const RESOLVED: &str = "resolved: ";
+    /// How the keys of [`Self::key_of_commands`] begin.
+    const COMMANDS: &str = "dblock-commands-";
 
     /// Returns the entry that `dblock retire` adds.
     pub(crate) fn retirement(last_run: &Grant, by: Claimant) -> Self {
@@ -212,12 +214,37 @@ impl Entry {
         }
     }
 
-    /// Returns the entry that `dblock block` or `unblock` adds, with `what` as its reason. Like a lease
-    /// that was held by hand, it is no run to any version.
-    pub(crate) fn of_block(last_grant: &Grant, by: Claimant, what: &str) -> Self {
+    /// Returns the entry for an operator's command on a key, with `what` as its reason. It is stored
+    /// under [`Self::key_of_commands`], and has the key itself in place of a command.
+    pub(crate) fn of_command(key: &Key, mut by: Claimant, what: &str) -> Self {
+        let grant = Grant {
+            key: Self::key_of_commands(key),
+            slot: 0,
+            owner: Owner::generate(),
+            token: Token(0),
+        };
+        by.command = key.to_string();
         Self {
             kind: Kind::Block,
-            ..Self::end_of_failures(last_grant, by, what)
+            ..Self::end_of_failures(&grant, by, what)
+        }
+    }
+
+    /// Returns the key under which the commands on a key are recorded. Every version judges a job by the
+    /// last entries of its own key, and a few deployments would push its runs out of those.
+    pub(crate) fn key_of_commands(key: &Key) -> Key {
+        let checksum = crc32fast::hash(key.as_str().as_bytes());
+        Key::from_store(format!("{}{checksum:08x}", Self::COMMANDS))
+    }
+
+    pub(crate) fn is_key_of_commands(key: &Key) -> bool {
+        key.as_str().starts_with(Self::COMMANDS)
+    }
+
+    /// Turns a stored entry of [`Self::of_command`] into one of the key that it is about.
+    pub(crate) fn move_to_own_key(&mut self) {
+        if self.kind == Kind::Block && Self::is_key_of_commands(&self.grant.key) {
+            self.grant.key = Key::from_store(std::mem::take(&mut self.claimant.command));
         }
     }
 

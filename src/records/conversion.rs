@@ -1,22 +1,25 @@
 //! The answers that a person has given to `dblock crontab --install`, so that the next host with the same
-//! crontab can take them. They lie under a key of their own, in a slot that every version takes for a record.
+//! crontab can take them. They lie under a key of their own, in slots that every version takes for records.
+//! Each host has its own slot, because unrelated crontabs have the same key if they have the same user.
 
 use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, LEDGER_SLOTS, Now};
-
-const SLOT: u16 = LEDGER_SLOTS.start;
+use crate::system::moment::StoreTime;
 
 /// An answer is `None` if its question has not been asked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Conversion {
-    /// Rises with each change, so that the newest of several copies can be chosen.
-    pub revision: u64,
-    /// The host on which the last answer was given.
     pub host: String,
+    pub at: StoreTime,
+    /// The checksum of the jobs for which the answers were given. It is `None` once the host has changed the
+    /// result, which the answers then no longer lead to.
+    pub before: Option<u32>,
+    /// The checksum of the result.
+    pub after: u32,
     #[serde(skip_serializing_if = "is_default")]
     pub reruns: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
@@ -37,31 +40,32 @@ impl Conversion {
         Key::from_store(format!("dblock-crontab-{crontab:08x}"))
     }
 
-    pub(crate) fn read(rows: &Rows) -> Option<Self> {
-        rows.get(&SLOT).map(codec::decode_row)
+    /// Returns the last conversion of each host.
+    pub(crate) fn read_all(rows: &Rows) -> Vec<Self> {
+        let rows = rows.range(LEDGER_SLOTS);
+        rows.map(|(_, row)| codec::decode_row(row)).collect()
     }
 
-    /// Adds the answers to the stored ones. Those that do not fit are asked for again.
+    /// Adds the answers to the earlier ones of their host. Those that do not fit are asked for again.
     pub(crate) fn write(&self, key: &Key, rows: &mut Rows, now: Now) {
-        let earlier = Self::read(rows).unwrap_or_default();
+        let slot = self.slot();
+        let earlier = rows.get(&slot).map(codec::decode_row::<Self>);
+        let earlier = earlier
+            .filter(|it| it.host == self.host)
+            .unwrap_or_default();
         let is_unanswered =
             |job: &u32| !self.one_host.contains(job) && !self.every_host.contains(job);
         let joined = |own: &[u32], earlier: Vec<u32>| {
-            Vec::from_iter(
-                own.iter()
-                    .copied()
-                    .chain(earlier.into_iter().filter(is_unanswered)),
-            )
+            let earlier = earlier.into_iter().filter(is_unanswered);
+            Vec::from_iter(own.iter().copied().chain(earlier))
         };
         let mut all = Self {
-            revision: earlier.revision.saturating_add(1),
-            host: self.host.clone(),
-            reruns: self.reruns.or(earlier.reruns),
-            long_ttl: self.long_ttl.or(earlier.long_ttl),
+            at: now.store_time(),
             prefer: self.prefer.clone().or(earlier.prefer),
             alert: self.alert.or(earlier.alert),
             one_host: joined(&self.one_host, earlier.one_host),
             every_host: joined(&self.every_host, earlier.every_host),
+            ..self.clone()
         };
         while codec::encode(&all).chars().count() > ROW_CHARS {
             let longer = if all.one_host.len() > all.every_host.len() {
@@ -73,7 +77,13 @@ impl Conversion {
                 return;
             }
         }
-        rows.insert(SLOT, codec::json_row(key, SLOT, &codec::encode(&all), now));
+        rows.insert(slot, codec::json_row(key, slot, &codec::encode(&all), now));
+    }
+
+    /// If two hosts get the same one, the next host may have to be asked.
+    fn slot(&self) -> u16 {
+        let offset = crc32fast::hash(self.host.as_bytes()) % 1000;
+        LEDGER_SLOTS.start + u16::try_from(offset).unwrap_or_default()
     }
 }
 
@@ -82,17 +92,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn later_answers_win_and_the_stored_format_stays() {
-        let first = r#"{"host":"a","reruns":true,"long_ttl":true,"prefer":"a","alert":false,"one_host":[1,2],"every_host":[3]}"#;
-        let second = r#"{"host":"b","reruns":false,"one_host":[4],"every_host":[2]}"#;
+    fn each_host_keeps_its_own_answers_and_the_stored_format_stays() {
+        let first = r#"{"host":"a","before":7,"after":8,"reruns":true,"long_ttl":true,"prefer":"a","alert":false,"one_host":[1,2],"every_host":[3]}"#;
+        let second =
+            r#"{"host":"a","before":9,"after":10,"reruns":false,"one_host":[4],"every_host":[2]}"#;
+        let of_another_host = r#"{"host":"b","prefer":"b"}"#;
         let (key, mut rows) = (Conversion::key(255), Rows::new());
-        for answers in [first, second] {
+        for answers in [first, second, of_another_host] {
             codec::decode::<Conversion>(answers).write(&key, &mut rows, Now::default());
         }
         assert_eq!(key.as_str(), "dblock-crontab-000000ff");
+        assert_eq!(Conversion::read_all(&rows).len(), 2);
         assert_eq!(
-            codec::encode(&codec::decode_row::<Conversion>(&rows[&1000])),
-            r#"{"revision":2,"host":"b","reruns":false,"long_ttl":true,"prefer":"a","alert":false,"one_host":[4,1],"every_host":[2,3]}"#
+            codec::encode(&codec::decode_row::<Conversion>(&rows[&1907])),
+            r#"{"host":"a","at":0,"before":9,"after":10,"reruns":false,"prefer":"a","alert":false,"one_host":[4,1],"every_host":[2,3]}"#
         );
     }
 }

@@ -9,7 +9,7 @@
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
 //! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
 //! | 1000 to 59994 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
-//! | 1000 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
+//! | 1000 to 1999 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
 

@@ -44,7 +44,7 @@ impl Return<'_> {
         if !self.jobs.is_empty() {
             let jobs = some_of(&self.jobs);
             text += &format!(
-                ". The outage has held up {jobs}; you will be told of each run that is lost"
+                ". The outage has held up {jobs}; you will be told of each due time that is lost"
             );
         }
         AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)

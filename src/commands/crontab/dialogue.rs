@@ -282,7 +282,11 @@ fn not_confirmed() -> Error {
 
 /// Returns a clause as a sentence.
 fn sentence(clause: &str) -> String {
-    let mut sentence = format!("{clause}.");
+    // A full stop would be copied with a command.
+    let ends_in_command = clause
+        .rsplit_once(": ")
+        .is_some_and(|(_, end)| end.starts_with("dblock retire "));
+    let mut sentence = format!("{clause}{}", if ends_in_command { "" } else { "." });
     // These names are always written in lower case.
     let begins_with_name = ["dblock", "whenever"]
         .iter()

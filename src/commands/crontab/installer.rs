@@ -40,7 +40,7 @@ pub(super) struct Plan {
     pub text: String,
     /// What to say once it is installed.
     pub remarks: Vec<String>,
-    /// The answers that a person has given now, for the other hosts.
+    /// What the other hosts have to know of the answers.
     pub answers: Option<Conversion>,
     pub is_confirmed: bool,
 }
@@ -86,11 +86,7 @@ impl Installer<'_> {
         for store in &survey.stores {
             self.dialogue.say(store);
         }
-        if let Some(earlier) = survey
-            .earlier_answers
-            .as_ref()
-            .filter(|it| self.can_adopt(it, &proposals))
-        {
+        if let Some(earlier) = self.conversion_to_adopt(&survey) {
             let host = &earlier.host;
             self.dialogue.say(&format!(
                 "this crontab has been converted on {host}, so dblock proposes the same"
@@ -118,15 +114,47 @@ impl Installer<'_> {
         self.plan(proposals, options, (&proposed, &survey), None)
     }
 
-    /// Returns whether answers from another host are about this crontab. Unrelated ones may have the same
-    /// user, and the same jobs for upkeep.
-    fn can_adopt(&self, earlier: &Conversion, proposals: &[Proposal]) -> bool {
-        let is_answered = |proposal: &Proposal| {
-            earlier.one_host.contains(&proposal.checksum)
-                || (self.table.has_locked_job() && earlier.every_host.contains(&proposal.checksum))
-        };
-        let mut open = proposals.iter().filter(|proposal| proposal.is_open);
-        self.dialogue.asks && earlier.host != self.machine.name() && open.any(is_answered)
+    /// Returns the latest answers that another host has for exactly these jobs. For any others, an answer
+    /// such as "rerun failed jobs" might be wrong.
+    fn conversion_to_adopt<'s>(&self, survey: &'s Survey) -> Option<&'s Conversion> {
+        let jobs = Some(self.table.checksum_of_jobs());
+        let fits = |it: &&Conversion| it.before == jobs && it.host != self.machine.name();
+        let fitting = survey.conversions.values().filter(fits);
+        fitting
+            .max_by_key(|it| it.at)
+            .filter(|_| self.dialogue.asks)
+    }
+
+    /// Returns what to store about this host's conversion, if there is anything new.
+    fn record(
+        &self,
+        replies: Replies<'_>,
+        text: &str,
+        survey: &Survey,
+    ) -> Result<Option<Conversion>, Error> {
+        let host = self.machine.name().to_owned();
+        let after = self.read(text)?.checksum_of_jobs();
+        let has_own_answers = self.dialogue.asks
+            && replies.adopted.is_none()
+            && replies.given != Conversion::default();
+        if has_own_answers {
+            let before = Some(self.table.checksum_of_jobs());
+            return Ok(Some(Conversion {
+                host,
+                before,
+                after,
+                ..replies.given
+            }));
+        }
+        let is_outdated = survey
+            .conversions
+            .get(&host)
+            .is_some_and(|it| it.after != after);
+        Ok(is_outdated.then(|| Conversion {
+            host,
+            after,
+            ..Conversion::default()
+        }))
     }
 
     /// Goes through the questions, and shows the result. `survey` is that of the `proposed` crontab.
@@ -180,7 +208,8 @@ impl Installer<'_> {
         )?;
         let converted = self.read(&draft.text)?;
         let additions = if self.dialogue.asks && !new_lines.is_empty() {
-            self.offer_additions(&converted, survey, &mut replies)?
+            let earlier = self.related_conversion(survey, &proposals);
+            self.offer_additions(&converted, survey, &earlier, &mut replies)?
         } else {
             Vec::new()
         };
@@ -192,14 +221,11 @@ impl Installer<'_> {
             self.dialogue.show_addition(addition);
         }
         self.warn_of_mistakes(&draft)?;
-        let has_new_answers = self.dialogue.asks && replies.given != Conversion::default();
+        let text = converted.with(&additions);
         Ok(Plan {
-            text: converted.with(&additions),
+            answers: self.record(replies, &text, survey)?,
+            text,
             remarks: Vec::from_iter(survey.remarks.iter().cloned()),
-            answers: has_new_answers.then(|| Conversion {
-                host: self.machine.name().to_owned(),
-                ..replies.given
-            }),
             is_confirmed: false,
         })
     }
@@ -275,24 +301,37 @@ impl Installer<'_> {
         Ok(if is_wanted { lines } else { Vec::new() })
     }
 
+    /// Returns the earlier conversion on this host, or else the latest one that has a job in common with it.
+    fn related_conversion(&self, survey: &Survey, proposals: &[Proposal]) -> Conversion {
+        let own = survey.conversions.get(self.machine.name());
+        let shares_job = |other: &&Conversion| {
+            proposals
+                .iter()
+                .any(|job| other.one_host.contains(&job.checksum))
+        };
+        let others = survey.conversions.values().filter(shares_job);
+        let related = own
+            .filter(|_| self.table.has_locked_job())
+            .or(others.max_by_key(|it| it.at));
+        related.cloned().unwrap_or_default()
+    }
+
     /// Offers the lines for a preferred host and for alerts. Whoever has declined one is not asked again
     /// for each further job.
     fn offer_additions(
         &self,
         converted: &Table<'_>,
         survey: &Survey,
+        earlier: &Conversion,
         replies: &mut Replies<'_>,
     ) -> Result<Vec<Addition>, Error> {
-        let earlier = survey
-            .earlier_answers
-            .as_ref()
-            .filter(|_| self.table.has_locked_job());
-        let earlier = earlier.cloned().unwrap_or_default();
         let mut additions = Vec::new();
         let own_name = self.machine.name();
-        let has_declined = earlier.prefer.as_deref() == Some("");
+        let is_further_job = self.table.has_locked_job();
+        let has_declined = is_further_job && earlier.prefer.as_deref() == Some("");
         if !has_declined && !survey.has_preference && converted.line_to_prefer(own_name).is_some() {
-            let host = earlier.prefer.as_deref().unwrap_or(own_name);
+            let named = earlier.prefer.as_deref().filter(|host| !host.is_empty());
+            let host = named.unwrap_or(own_name);
             let ask = || {
                 Ok(if self.dialogue.wants_to_prefer(host)? {
                     host
@@ -306,7 +345,7 @@ impl Installer<'_> {
         }
         if let Some(line) = converted
             .line_to_alert()
-            .filter(|_| earlier.alert != Some(false))
+            .filter(|_| !is_further_job || earlier.alert != Some(false))
             && replies.get(|it| &mut it.alert, || self.dialogue.wants_alerts())?
         {
             additions.push(line);

@@ -53,8 +53,8 @@ pub(super) struct Survey {
     pub may_get_long_ttl: BTreeSet<usize>,
     /// Whether the settings name a preferred host.
     pub has_preference: bool,
-    /// What has been answered for this crontab, on any host.
-    pub earlier_answers: Option<Conversion>,
+    /// What has been answered for this crontab, by host.
+    pub conversions: BTreeMap<String, Conversion>,
 }
 
 /// What one store has shown.
@@ -68,7 +68,8 @@ struct Findings {
     /// The keys that have no TTL in the settings, if the store is a server that allows a long one.
     open_to_long_ttl: BTreeSet<String>,
     has_preference: bool,
-    answers: Option<Conversion>,
+    /// The oldest first. A quorum has several copies of each.
+    conversions: Vec<Conversion>,
 }
 
 impl Stores<'_> {
@@ -76,7 +77,9 @@ impl Stores<'_> {
     pub(super) fn survey(&self, jobs: &[ExpectedJob<'_>]) -> Result<Survey, Error> {
         let mut survey = Survey::default();
         let launches = by_launch(jobs, self.machine);
-        if launches.is_empty() {
+        let has_settings_of_fallback =
+            |(launch, _): &(&Launch<'_>, _)| launch.settings() == self.fallback.settings();
+        if !launches.iter().any(has_settings_of_fallback) {
             survey.remarks.extend(self.gone_from_fallback(jobs));
         }
         for (launch, indices) in launches {
@@ -102,7 +105,10 @@ impl Stores<'_> {
             }
             survey.remarks.extend(declare::gone(&stored, &mentioned));
             survey.has_preference |= findings.has_preference;
-            survey.earlier_answers = survey.earlier_answers.or(findings.answers);
+            let conversions = findings.conversions.into_iter();
+            survey
+                .conversions
+                .extend(conversions.map(|it| (it.host.clone(), it)));
             if !findings.old_hosts.is_empty() {
                 survey.remarks.insert(format!(
                     "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
@@ -119,8 +125,8 @@ impl Stores<'_> {
         Ok(survey)
     }
 
-    /// Names the keys that have lost their lines, when no line is left that uses a store. Such a crontab
-    /// needs none, so an error yields nothing.
+    /// Names the keys that have lost their lines, when no line is left that uses their store. Such a crontab
+    /// does not need it, so an error yields nothing.
     fn gone_from_fallback(&self, jobs: &[ExpectedJob<'_>]) -> Vec<String> {
         let read = |session: &mut Session| {
             fork::release_streams();
@@ -242,7 +248,9 @@ fn examine(
     }
     let key = Conversion::key(declarer.crontab);
     let copies =
-        session.ask(|store| store::amend(store, &key, |rows, _| Conversion::read(rows)))?;
+        session.ask(|store| store::amend(store, &key, |rows, _| Conversion::read_all(rows)))?;
+    let mut conversions = copies.concat();
+    conversions.sort_by_key(|conversion| conversion.at);
     Ok(Findings {
         store,
         is_lock_file,
@@ -250,10 +258,7 @@ fn examine(
         old_hosts: old_hosts(session)?,
         open_to_long_ttl,
         has_preference,
-        answers: copies
-            .into_iter()
-            .flatten()
-            .max_by_key(|copy| copy.revision),
+        conversions,
     })
 }
 

@@ -131,8 +131,9 @@ fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
     let temporary = path.with_file_name(name);
     let file = write_private(&temporary, text)?;
     fchown(&file, Some(old.uid()), Some(old.gid()))
-        .and_then(|()| file.set_permissions(old.permissions()))
         .and_then(|()| copy_attributes(&File::open(&path)?, &file))
+        // Last, because a file that is read-only takes no attributes.
+        .and_then(|()| file.set_permissions(old.permissions()))
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, &path))
         .inspect_err(|_| drop(fs::remove_file(&temporary)))?;

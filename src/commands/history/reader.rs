@@ -7,7 +7,7 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::lock::{Entry, Query, Token};
-use crate::store::Span;
+use crate::store::{Span, Store, StoreError};
 use crate::system::moment::HostTime;
 
 /// The entries that a query has found.
@@ -24,6 +24,21 @@ type SortKey = (i64, Token);
 
 fn sort_key(entry: &Entry) -> SortKey {
     (entry.ended_at.unwrap_or(0), entry.grant.token)
+}
+
+/// Returns the query that also finds the commands of operators on its keys.
+fn with_commands(query: &Query) -> Query {
+    let mut query = query.clone();
+    let of_commands = Vec::from_iter(query.keys.iter().map(Entry::key_of_commands));
+    query.keys.extend(of_commands);
+    query
+}
+
+/// Reads the entries of a query that yields few.
+pub(super) fn read(store: &mut dyn Store, query: &Query) -> Result<Vec<Entry>, StoreError> {
+    let mut entries = store.history(&with_commands(query))?;
+    entries.iter_mut().for_each(Entry::move_to_own_key);
+    Ok(entries)
 }
 
 impl Matches {
@@ -45,7 +60,8 @@ impl Matches {
         while query.limit > 0
             && let Some(span) = rest
         {
-            let page = session.ask(|store| store.history_page(&query, span))?;
+            let mut page = session.ask(|store| store.history_page(&with_commands(&query), span))?;
+            page.entries.iter_mut().for_each(Entry::move_to_own_key);
             inspect(&page.entries);
             for entry in page.entries.into_iter().rev() {
                 // The scan goes backwards, so each entry is the oldest so far.
@@ -90,7 +106,9 @@ impl Matches {
             backwards: false,
         });
         while let Some(span) = rest {
-            let mut page = session.ask(|store| store.history_page(&self.query, span))?;
+            let mut page =
+                session.ask(|store| store.history_page(&with_commands(&self.query), span))?;
+            page.entries.iter_mut().for_each(Entry::move_to_own_key);
             page.entries
                 .retain(|entry| (first..=last).contains(&sort_key(entry)));
             each(session, &page.entries)?;

@@ -21,6 +21,8 @@ pub(in crate::commands) struct RowFilter {
     pub(super) all: bool,
     /// The keys to include that appear only in the history, unless keys are named.
     pub(in crate::commands) former_keys: FormerKeys,
+    /// Further such keys, which the caller knows to matter.
+    pub(in crate::commands) watched_keys: Vec<Key>,
 }
 
 impl RowFilter {
@@ -42,6 +44,7 @@ impl RowFilter {
             expired: args.expired,
             all: args.all,
             former_keys,
+            watched_keys: Vec::new(),
         }
     }
 

@@ -12,7 +12,7 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::health::REMEMBERED;
-use crate::lock::{Ending, Ends, Key, Query};
+use crate::lock::{Ending, Ends, Entry, Key, Query};
 use crate::store::Span;
 
 /// Number of keys to read at a time.
@@ -98,7 +98,10 @@ impl AllKeys {
         let page = session.optional(|store| store.known_keys(self.after.as_ref(), PAGE))?;
         // Only a full page can be followed by another.
         self.after = page.get(PAGE as usize - 1).cloned();
-        self.keys.extend(page);
+        self.keys.extend(
+            page.into_iter()
+                .filter(|key| !Entry::is_key_of_commands(key)),
+        );
         Ok(self.after.is_some())
     }
 

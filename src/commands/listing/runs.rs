@@ -29,7 +29,8 @@ pub(super) fn read_runs_of_all_keys(
     let (urgent, mut quiet): (Vec<_>, Vec<_>) =
         keys.partition(|key| is_busy_or_overdue(overview, key));
     read_runs(session, &urgent, overview)?;
-    let former = former_keys::find(session, filter.former_keys)?;
+    let mut former = former_keys::find(session, filter.former_keys)?;
+    former.keys.extend(filter.watched_keys.iter().cloned());
     overview.omits_old_keys = former.omits_some;
     let is_former = |key: &Key| filter.shows_key(key) && !overview.has(key);
     quiet.extend(former.keys.into_iter().filter(is_former));

@@ -8,7 +8,6 @@ use super::filter::RowFilter;
 use super::rows::each_row;
 use crate::commands::session::Session;
 use crate::crontab;
-use crate::health::RUNS;
 use crate::lock::{Ends, Key, Kind, Query};
 
 /// The [`likeness`] above which a key is suggested.
@@ -54,16 +53,10 @@ fn likeness(typed: &str, key: &str) -> f64 {
 
 /// Returns whether the store knows of no job with this key.
 pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Result<bool, Error> {
-    let last = Query {
-        limit: RUNS,
-        ..Query::last(key, Ends::All)
-    };
+    let last = Query::last(key, Ends::All);
     Ok(session.rows(key)?.iter().all(|row| row.kind == Kind::Block)
         && session.ask(|store| store.logbooks(Some(key)))?.is_empty()
-        && session
-            .optional(|store| store.history(&last))?
-            .iter()
-            .all(|entry| entry.kind == Kind::Block))
+        && session.optional(|store| store.history(&last))?.is_empty())
 }
 
 /// Returns a similar key for one that is unknown. This is only a hint, so an error yields none.

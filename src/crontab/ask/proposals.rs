@@ -132,6 +132,18 @@ fn routine(proposal: Proposal, is_routine: bool) -> Proposal {
     }
 }
 
+impl Table<'_> {
+    /// Returns a checksum of the jobs, and of the comments that tell dblock what to do with them.
+    pub(crate) fn checksum_of_jobs(&self) -> u32 {
+        let mut hasher = crc32fast::Hasher::new();
+        for job in &self.jobs {
+            hasher.update(&checksum(job).to_be_bytes());
+            hasher.update(without_passwords(job.directive.unwrap_or_default()).as_bytes());
+        }
+        hasher.finalize()
+    }
+}
+
 /// It leaves passwords out, because a checksum would allow guessing them.
 fn checksum(job: &JobLine<'_>) -> u32 {
     let command = without_piped_password(job.command, job.command, &job.tokens);

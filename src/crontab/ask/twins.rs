@@ -32,6 +32,7 @@ pub(crate) enum KeyDoubt {
 /// The jobs in a store, as seen from one crontab.
 pub(crate) struct StoredJobs<'a> {
     crontab: u32,
+    has_jobs: bool,
     /// The jobs that have a key of this crontab.
     own: HashMap<&'a str, &'a StoredJob>,
     /// The others, by their keys without checksums.
@@ -55,6 +56,7 @@ impl<'a> StoredJobs<'a> {
         }
         Self {
             crontab,
+            has_jobs: !jobs.is_empty(),
             own,
             by_name,
         }
@@ -78,6 +80,9 @@ impl<'a> StoredJobs<'a> {
     pub(crate) fn gone(&self) -> Vec<&'a StoredJob> {
         let others = self.by_name.values().flatten().copied();
         let mut gone = Vec::from_iter(others.filter(|stored| stored.crontab == Some(self.crontab)));
+        // A crontab that has jobs, but none that the store knows, may just have the same user.
+        let may_be_unrelated = self.has_jobs && self.own.is_empty();
+        gone.retain(|job| job.is_only_here || !may_be_unrelated);
         gone.sort_by_key(|job| &job.key);
         gone
     }

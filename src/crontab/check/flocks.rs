@@ -31,8 +31,9 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
             number(jobs[0].line),
             format!(
                 "this job and that of line {} lock {file} with flock, which does not keep them apart on two \
-                 hosts; in both, write 'dblock run --key {} --wait --' in place of flock and its file, or for \
-                 flock -n the same without --wait",
+                 hosts; first convert the crontab, and only then, in both lines and on each host, write 'dblock run \
+                 --key {} --wait --' in place of flock and its file; for flock -n, write '--quiet --busy-exit 0' \
+                 in place of --wait",
                 number(other.line),
                 quote(&file)
             ),

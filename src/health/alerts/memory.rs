@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::outage::Outage;
 use super::restore::{Restore, SeenSuccess};
+use crate::health::facts::Facts;
 use crate::health::overview::Overview;
 use crate::lock::Key;
 use crate::records::LedgerEntry;
@@ -76,14 +77,23 @@ impl HostMemory {
         self.outage.iter().flat_map(Outage::jobs).collect()
     }
 
-    pub(super) fn causes(&self, key: &Key, entry: &LedgerEntry) -> Causes<'_> {
+    pub(super) fn causes(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Causes<'_> {
         let seen_here = self
             .successes
-            .get(key.as_str())
+            .get(facts.key.as_str())
             .and_then(SeenSuccess::restore);
+        let seen_elsewhere = entry.story.restore_noticed.map(Restore::seen_elsewhere);
+        // A job without a schedule has no success to lose, so the other jobs have to show it.
+        let of_other_jobs = || {
+            let restores = self.successes.values().filter_map(SeenSuccess::restore);
+            let noticed = restores.map(|restore| restore.noticed).max();
+            noticed
+                .filter(|_| facts.schedule.is_none())
+                .map(Restore::seen_elsewhere)
+        };
         Causes {
             outage: self.outage.as_ref(),
-            restore: seen_here.or(entry.story.restore_noticed.map(Restore::seen_elsewhere)),
+            restore: seen_here.or(seen_elsewhere).or_else(of_other_jobs),
         }
     }
 }

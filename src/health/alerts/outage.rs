@@ -17,6 +17,7 @@ use crate::lock::{Holder, Key, Kind, State};
 use crate::output::text::moment_in_zone;
 use crate::records::journal::Missed;
 use crate::records::{Ledger, LedgerEntry};
+use crate::schedule::is_usual;
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How long a job may take to run again by itself.
@@ -117,8 +118,9 @@ impl Outage {
 
     /// Returns whether the job may yet run without anybody's help.
     pub(super) fn may_recover(&self, facts: Facts<'_>) -> bool {
-        if facts.rows.iter().any(Holder::is_running) {
-            return true;
+        if let Some(run) = facts.oldest_row(Holder::is_running) {
+            let usual = facts.usual();
+            return run.held < RECOVERY || (usual.is_some() && is_usual(run.held, usual));
         }
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             return false;

@@ -67,7 +67,7 @@ impl SeenSuccess {
 #[derive(Clone, Copy)]
 pub(super) struct Restore<'a> {
     pub noticed: StoreTime,
-    /// `None` if only another host has seen it.
+    /// `None` if only another host has seen it, or if the job has no schedule.
     success: Option<&'a SeenSuccess>,
 }
 
@@ -81,12 +81,13 @@ impl Restore<'_> {
 
     /// Returns whether a diagnosis comes from the store's old state, and not from anything since.
     pub(super) fn explains(&self, kind: Trouble, facts: Facts<'_>) -> bool {
-        let Some(job) = facts.schedule.map(|state| &state.job) else {
-            return false;
-        };
         let is_new =
             |at: Option<StoreTime>| at > Some(self.success.map_or(self.noticed, |run| run.at));
         let mut expired = facts.rows.iter().filter(|row| row.state == State::Expired);
+        let Some(job) = facts.schedule.map(|state| &state.job) else {
+            // The backup has the lease of a run that was in progress.
+            return kind == Trouble::HostDied && !expired.any(|run| is_new(run.grant_time()));
+        };
         let failed_run = facts.past.last.as_ref().filter(|run| run.failed());
         let has_failed_since = is_new(job.failed_at())
             || expired.any(|run| is_new(run.grant_time()))
@@ -141,6 +142,7 @@ impl Restore<'_> {
                 facts.time(run.at),
                 run.host
             ),
+            None if facts.schedule.is_none() => "the end of a run".to_owned(),
             None => "a success of the job".to_owned(),
         };
         format!("the store has gone back in time, as after a restore, and has lost {success}")

@@ -158,8 +158,11 @@ impl Teller<'_> {
         if let Some(noticed) = problem.restore_noticed
             && story.unconfirmed.is_none()
         {
-            // Version 0.2.2 drops the mark, so the time has to show that it was told.
-            return story.restore_noticed.is_none() && self.entry.at < noticed;
+            // Version 0.2.2 drops the mark, so the time has to show that it was told. But a message
+            // about a block says nothing of the restore.
+            let was_about_block =
+                self.is_planned() || Trouble::named(heard) == Some(Trouble::Blocked);
+            return story.restore_noticed.is_none() && (self.entry.at < noticed || was_about_block);
         }
         let has_become_critical = self.is_mild() && problem.severity == AlertSeverity::Critical;
         if self.is_planned() || has_become_critical || story.unconfirmed.is_some() {

@@ -13,6 +13,10 @@ use super::preference::Preference;
 use crate::records::{JobIdentity, Origin, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
+/// A start is near its due time for this long, which allows for a line that sleeps first. Any two
+/// time zones differ by a multiple of it.
+pub(super) const NEAR: Duration = Duration::from_secs(15 * 60);
+
 pub(in crate::schedule) const MINUTE: Duration = Duration::from_secs(60);
 pub(in crate::schedule) const HOUR: Duration = Duration::from_secs(3600);
 pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
@@ -192,15 +196,19 @@ impl Due {
         Some(self.moved(Every::Calendar(named.clone()), self.started))
     }
 
-    /// Returns the invocation in another zone than the named one, if it is punctual there.
+    /// Returns the invocation in another zone than the named one, if it is near its due time there.
     pub(in crate::schedule) fn in_unnamed_zone(&self) -> Option<Self> {
         let others = self.zone_candidates.iter().skip(1).cloned();
         others
             .map(|calendar| self.moved(Every::Calendar(calendar), self.started))
-            .find(Self::is_punctual)
+            .find(Self::is_near_due_time)
     }
 
-    pub(in crate::schedule) fn is_punctual(&self) -> bool {
+    pub(in crate::schedule) fn is_near_due_time(&self) -> bool {
+        self.delay() < NEAR
+    }
+
+    fn is_punctual(&self) -> bool {
         self.delay() < MINUTE
     }
 
@@ -352,6 +360,14 @@ impl Due {
     /// Returns whether the user has said that a second start for one due time matters.
     pub(in crate::schedule) fn limits_starts(&self) -> bool {
         self.tries.is_some() || self.at_most_once
+    }
+
+    /// Returns how long this start leaves the job to the preferred hosts.
+    pub(crate) fn head_start_of_others(&self) -> Duration {
+        match &self.preference {
+            Some(preference) if !self.attended => preference.delay_within(self.slack()),
+            _ => Duration::ZERO,
+        }
     }
 
     /// Returns how long a start can be put off, and still be on time and able to wait for the key.

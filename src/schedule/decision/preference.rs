@@ -4,8 +4,6 @@
 
 use std::time::Duration;
 
-use super::due::Due;
-
 /// How much earlier a host asks than the next one.
 const HEAD_START: Duration = Duration::from_secs(10);
 
@@ -36,6 +34,11 @@ impl Preference {
             last_step: steps(names.len()),
         })
     }
+
+    /// Returns how long this host waits, if even the last one has only `slack`.
+    pub(super) fn delay_within(&self, slack: Duration) -> Duration {
+        HEAD_START.min(slack / self.last_step) * self.steps
+    }
 }
 
 /// Either may lack its domain. But two names in different domains are two hosts.
@@ -45,21 +48,10 @@ fn is_name_of(name: &str, host: &str) -> bool {
     name == host || is_short_for(&name, &host) || is_short_for(&host, &name)
 }
 
-impl Due {
-    /// Returns how long this start leaves the job to the preferred hosts.
-    pub(crate) fn head_start_of_others(&self) -> Duration {
-        match &self.preference {
-            Some(preference) if !self.attended => {
-                HEAD_START.min(self.slack() / preference.last_step) * preference.steps
-            }
-            _ => Duration::ZERO,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::Due;
     use crate::schedule::fixtures::{hourly, start_of_line};
 
     fn seconds(mut due: Due, list: &str, host: &str) -> f64 {

@@ -1,12 +1,12 @@
 //! Chooses the time zone in which a start is read.
 //!
 //! Debian's cron passes `CRON_TZ` on without obeying it. So even a zone that `--every` names may not
-//! be the scheduler's, if it only repeats that variable. A start that is punctual in just one of the
+//! be the scheduler's, if it only repeats that variable. A start that is near its due time in just one of the
 //! two zones shows which it is. Until one has, the zone counts whose next due time is later, so that neither
 //! kind of cron raises a false alarm.
 
 use super::calendar::Calendar;
-use super::due::Due;
+use super::due::{Due, NEAR};
 use super::job::ScheduledJob;
 use crate::records::journal::DueRecord;
 
@@ -28,10 +28,10 @@ impl ScheduledJob {
             };
         };
         let takes_named = match self.is_cron_tz_obeyed(&due) {
-            // A line that asks every hour is punctual in any zone once a day.
+            // A line that asks every hour is near a due time in any zone once a day.
             Some(true) => named.is_on_time() || has_fitted,
             Some(false) => false,
-            None if named.is_punctual() => named.next >= unnamed.next,
+            None if named.is_near_due_time() => named.next >= unnamed.next,
             // Only a line with a grace of its own is late on purpose.
             None => named.grace.is_some() && named.is_on_time(),
         };
@@ -40,22 +40,18 @@ impl ScheduledJob {
 
     /// Returns what the starts so far have shown. Earlier versions leave only the starts themselves.
     fn is_cron_tz_obeyed(&self, due: &Due) -> Option<bool> {
-        let mut by_scheduler = self
-            .journal
-            .dues
-            .iter()
-            .rev()
-            .filter(|record| !record.manual);
+        let is_near = |record: &&DueRecord| record.started().since(record.stamp.at) < NEAR;
+        let mut near_starts = self.journal.dues.iter().rev().filter(is_near);
         let shown_by =
             |record: &DueRecord| shown_by(&due.moved(due.every.clone(), record.started()));
         self.repeats
             .is_cron_tz_obeyed
-            .or_else(|| by_scheduler.find_map(shown_by))
+            .or_else(|| near_starts.find_map(shown_by))
     }
 
     /// Records what a start shows about its scheduler, once its zone has been chosen.
     pub(in crate::schedule) fn note_zone(&mut self, due: &Due) {
-        if !due.attended && due.is_punctual() && due.skew == 0 {
+        if !due.attended && due.is_near_due_time() && due.skew == 0 {
             self.repeats.is_cron_tz_obeyed = shown_by(due).or(self.repeats.is_cron_tz_obeyed);
         }
     }
@@ -92,9 +88,9 @@ impl ScheduledJob {
     }
 }
 
-/// Returns whether a start's scheduler obeys `CRON_TZ`, if it is punctual either in that zone or in another.
+/// Returns whether a start's scheduler obeys `CRON_TZ`, if it is near its due time either in that zone or in another.
 fn shown_by(due: &Due) -> Option<bool> {
-    let fits_named = due.in_named_zone()?.is_punctual();
+    let fits_named = due.in_named_zone()?.is_near_due_time();
     (fits_named != due.in_unnamed_zone().is_some()).then_some(fits_named)
 }
 
@@ -105,6 +101,8 @@ fn is_read_by(due: &Due, calendar: &Calendar) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use jiff::tz::TimeZone;
 
     use crate::schedule::fixtures::{TestKey, at};
@@ -127,6 +125,10 @@ mod tests {
             if has_to_run {
                 key.run(&due, 0);
             }
+            assert!(
+                key.arrive(&due).skip_reason.is_some(),
+                "the next host at {hour}"
+            );
             has_to_run
         };
         hours.filter(has_run).collect()
@@ -135,7 +137,7 @@ mod tests {
     #[test]
     fn a_line_that_asks_every_hour_runs_in_the_named_zone_whenever_it_begins() {
         assert_eq!(runs(7..72), [7, 31, 55]);
-        assert_eq!(runs(2..72), [2, 31, 55]);
+        assert_eq!(runs(2..72), [2, 7, 31, 55]);
     }
 
     #[test]
@@ -152,6 +154,8 @@ mod tests {
                 .iter()
                 .flat_map(|zone| (24..48).map(move |hour| (zone, hour)))
             {
+                // Half of the lines sleep first.
+                let sleep = Duration::from_secs(u64::from(first_hour % 2) * 240);
                 let (mut key, cron) = (TestKey::default(), calendar.or_in(zone_of_cron));
                 let mut started: HostTime = at(first_hour * 60);
                 for _ in 0..30 {
@@ -162,7 +166,8 @@ mod tests {
                         key.rows.is_empty() || !key.state(minute - 1).job.is_overdue(),
                         "{case}"
                     );
-                    let mut due = Due::starting_at(Every::Calendar(calendar.clone()), started);
+                    let mut due =
+                        Due::starting_at(Every::Calendar(calendar.clone()), started + sleep);
                     due.names_zone = true;
                     let answer = key.arrive(&due.in_one_of(&zones));
                     assert_eq!(answer.skip_reason, None, "{case}");

@@ -165,3 +165,33 @@ fn a_misspelt_key_stays_unknown_however_often_it_is_blocked() {
             .one_line(&["this key is unknown"]);
     }
 }
+
+#[test]
+fn many_deployments_hide_neither_failures_nor_skips() {
+    let fleet = Fleet::embedded();
+    for _ in 0..2 {
+        fleet.cron("", "exit 3").wait().code(3);
+    }
+    fleet.dblock("block $K").code(0);
+    fleet.cron("", "true").wait().code(75);
+    fleet.dblock("unblock $K").code(0);
+    let metrics = || {
+        let metrics = fleet.dblock("metrics $K").code(0);
+        let lines = metrics.text().lines();
+        let of_key = lines.filter(|line| line.contains(&fleet.key));
+        Vec::from_iter(of_key.map(str::to_owned))
+    };
+    let before = metrics();
+    for _ in 0..11 {
+        fleet.dblock("block --match '*' --for 1h").code(0);
+        fleet.dblock("unblock --match '*'").code(0);
+    }
+    assert_eq!(metrics(), before);
+    let status = fleet.dblock("status --all").code(0);
+    assert!(status.text().contains("FAILING"), "{status:?}");
+    let history = fleet.dblock("history").code(0);
+    assert_eq!(history.text().matches("unblocked").count(), 12);
+    for text in [status.text(), history.text()] {
+        assert!(!text.contains("dblock-commands"), "{text}");
+    }
+}

@@ -343,11 +343,12 @@ fn declared_job_is_missed_from_its_first_due_time(fleet: &Fleet) {
     let declared = fleet.at("01-04 15:00").declare(&text);
     let check = |time| fleet.at(time).dblock("status --check");
     check("01-05 02:30").code(0);
-    let missed = check("01-05 03:30").code(2);
+    // Cron may ignore CRON_TZ, and by this time it has been 02:00 in every zone.
+    let missed = check("01-05 16:30").code(2);
     assert!(missed.text().contains("NOT TRIED"), "{missed:?}");
     // Declaring again does not silence the alarm.
     fleet.declare(declared.text());
-    check("01-05 03:40").code(2);
+    check("01-05 16:40").code(2);
 
     let night = fleet
         .at("01-06 02:00")

@@ -10,6 +10,7 @@ use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
+use crate::support::wait;
 
 const QUARTERLY: &str = "--every '*/15 * * * *'";
 const NOTHING: [&str; 0] = [];
@@ -249,6 +250,36 @@ fn a_lost_success_is_a_warning_without_a_rerun_that_resolve_ends() {
 }
 
 #[test]
+fn a_block_after_a_restore_only_delays_the_warning() {
+    let site = restored_site();
+    assert_eq!(site.kinds("01-05 02:10"), NOTHING);
+    site.0.at("01-05 02:11").dblock("block $K --for 4h").code(0);
+    site.only("01-05 04:00", "trouble info job");
+    site.only("01-05 06:15", "trouble warning job");
+    assert_eq!(site.kinds("01-05 06:20"), NOTHING);
+}
+
+#[test]
+fn a_lease_in_the_backup_is_no_dead_host() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.0.dblock("acquire --key plain --ttl 1s").code(0);
+    wait::until("the lease to expire", || {
+        let status = site.0.dblock("status plain");
+        wait::check(
+            status.text().contains("HOST DIED"),
+            status.text().to_owned(),
+        )
+    });
+    site.dump();
+    site.0.dblock("retire plain").code(0);
+    site.run("01-05 02:00", NIGHTLY);
+    assert_eq!(site.kinds("01-05 02:05"), NOTHING);
+    site.restore();
+    site.only("01-05 02:10", "trouble warning plain");
+}
+
+#[test]
 fn a_restore_hides_no_later_trouble() {
     let site = restored_site();
     site.only("01-05 10:00", "trouble warning job");
@@ -416,6 +447,9 @@ fn a_job_without_a_schedule_is_reported_whenever_it_has_failed_since_the_last_al
     assert_eq!(site.kinds("01-04 02:05"), NOTHING);
     site.0.at("01-05 02:00").cron("", "exit 3").wait().code(3);
     site.only("01-07 02:00", "trouble critical job");
+    for time in ["01-07 02:15", "01-07 02:30"] {
+        assert_eq!(site.kinds(time), NOTHING);
+    }
     site.run("01-08 02:00", "");
     site.only("01-10 02:00", "recovered info job");
 }

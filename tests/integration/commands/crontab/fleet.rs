@@ -81,28 +81,48 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
     assert_eq!(answer(install_on(&host, "web-3"), &[]), 0);
     assert_eq!(host.declared_keys().len(), 2);
 
-    // Whoever declines is asked, and so is whoever has a job of their own.
+    // Whoever declines is asked, and is offered the same preferred host.
     host.write("installed", CRONTAB, 0o600);
     let mut declining = install_on(&host, "web-3");
     declining.expect("as on web-1? [YES/no] ");
     declining.line("no");
-    assert_eq!(
-        answer(declining, &[&first[..8], &[(INSTALL, "no")]].concat()),
-        64
-    );
-    host.write(
-        "installed",
-        &format!("{CRONTAB}0 5 * * * /opt/own.sh\n"),
-        0o600,
-    );
-    assert_eq!(
-        answer(
-            install_on(&host, "web-3"),
-            &[(ONE, ""), ("as on web-1? [YES/no] ", "")]
-        ),
-        0
-    );
-    assert!(host.read("installed").contains("--ttl 5m -- /opt/own.sh"));
+    let last = [
+        ("Prefer web-1? [YES/no] ", ""),
+        (ALERT, ""),
+        (INSTALL, "no"),
+    ];
+    assert_eq!(answer(declining, &[&first[..6], &last].concat()), 64);
+}
+
+#[test]
+fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them() {
+    let invoices = "*/5 * * * * /opt/invoices.sh\n";
+    let host = on_server(invoices, "");
+    let all = |last| {
+        [
+            (ONE, ""),
+            (RERUN, ""),
+            (PREFER, ""),
+            (ALERT, ""),
+            (INSTALL, last),
+        ]
+    };
+    assert_eq!(answer(install_on(&host, "web-1"), &all("")), 0);
+    let converted = host.read("installed");
+
+    // The same user has other jobs on another host.
+    host.write("installed", "*/5 * * * * /opt/report.sh\n", 0o600);
+    assert_eq!(answer(install_on(&host, "db-1"), &all("")), 0);
+    host.write("installed", invoices, 0o600);
+    let adopting = [("as on web-1? [YES/no] ", "")];
+    assert_eq!(answer(install_on(&host, "web-2"), &adopting), 0);
+    assert_eq!(host.read("installed"), converted);
+
+    let corrected = converted.replacen("*/5", "# dblock: --at-most-once\n*/5", 1);
+    host.write("installed", &corrected, 0o600);
+    assert_eq!(answer(install_on(&host, "web-1"), &[(INSTALL, "")]), 0);
+    host.write("installed", invoices, 0o600);
+    assert_eq!(answer(install_on(&host, "web-3"), &all("no")), 64);
 }
 
 #[test]
