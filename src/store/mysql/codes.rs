@@ -81,7 +81,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
 
         1146 => Schema.with("create them with 'dblock init'"),
         1054 => Schema.with("run 'dblock init'"),
-        1064 => Schema.with("dblock needs MySQL 8.0, MariaDB 10.6 or newer"),
+        1064 => Schema.with("dblock needs MySQL 5.7, MariaDB 10.5 or newer"),
         1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column
         // Somebody has added a unique key, a foreign key or a CHECK.
         1062 | 1451 | 1452 | 3819 | 4025 => schema,

@@ -149,11 +149,11 @@ fn version(facts: &ServerFacts) -> Finding {
     let text = facts.get("version").unwrap_or_default();
     let comment = facts.get("version_comment").unwrap_or_default();
     let numbers = text.split(|c: char| !c.is_ascii_digit());
-    let oldest = if facts.is_mariadb() { [10, 6] } else { [8, 0] };
+    let oldest = if facts.is_mariadb() { [10, 5] } else { [5, 7] };
     Finding::fine("version", format!("{text} ({comment})")).warn_if(
         numbers.map(|number| number.parse().unwrap_or(0)).lt(oldest),
         "dblock is not tested with such an old server",
-        "upgrade to MySQL 8.0, MariaDB 10.6 or newer",
+        "upgrade to MySQL 5.7, MariaDB 10.5 or newer",
     )
 }
 
@@ -414,11 +414,12 @@ mod tests {
     fn versions() {
         for (version, expected) in [
             ("10.11.19-MariaDB-0+deb12u1", Ok),
-            ("10.5.1-MariaDB", Warning),
+            ("10.5.1-MariaDB", Ok),
             ("10.2.1-MariaDB", Warning),
             ("8.0.36", Ok),
             ("9.7.4", Ok),
-            ("5.7.44-log", Warning),
+            ("5.7.44-log", Ok),
+            ("5.6.51", Warning),
         ] {
             assert_eq!(
                 severity("version", &facts(&[("version", version)])),

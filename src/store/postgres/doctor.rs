@@ -86,19 +86,12 @@ fn version(facts: &ServerFacts) -> Finding {
 }
 
 fn judge_version(imitation: Option<&str>, version: &str) -> Finding {
-    let major = version.split(|c: char| !c.is_ascii_digit()).next();
     let product = imitation.unwrap_or("PostgreSQL");
-    Finding::fine("version", format!("{product} {version}"))
-        .fail_if(
-            imitation.is_some(),
-            "dblock refuses this server, because its locks might not exclude",
-            "keep the locks in PostgreSQL itself, or in another store",
-        )
-        .warn_if(
-            major.and_then(|major| major.parse().ok()) < Some(14_u32),
-            "dblock is not tested with such an old server",
-            "upgrade to PostgreSQL 14 or newer",
-        )
+    Finding::fine("version", format!("{product} {version}")).fail_if(
+        imitation.is_some(),
+        "dblock refuses this server, because its locks might not exclude",
+        "keep the locks in PostgreSQL itself, or in another store",
+    )
 }
 
 fn writable(facts: &ServerFacts) -> Finding {
@@ -293,11 +286,9 @@ mod tests {
     }
 
     #[test]
-    fn reports_old_and_merely_compatible_servers() {
+    fn reports_merely_compatible_servers() {
         for (imitation, version, expected) in [
-            (None, "9.6.24", Severity::Warning),
-            (None, "13.9 (Debian 13.9-1)", Severity::Warning),
-            (None, "14.0", Severity::Ok),
+            (None, "13.9 (Debian 13.9-1)", Severity::Ok),
             (None, "19beta1", Severity::Ok),
             (Some("YugabyteDB"), "15.2-YB-2.25", Severity::Failure),
         ] {

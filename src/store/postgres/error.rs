@@ -107,6 +107,7 @@ const LOGIN: &str = "check the user and the password";
 #[rustfmt::skip]
 const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
+    ("42704", "idle_session_timeout", Meaning::Denied, "lock=session needs PostgreSQL 14 or newer"),
     ("08P01", "authentication failed", Meaning::Denied, LOGIN),
     ("08P01", "login rejected", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
     ("XX000", "authenticat", Meaning::Denied, LOGIN),

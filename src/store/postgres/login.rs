@@ -24,6 +24,9 @@ const UNBOUND: &str = "offers no login with channel binding, which channel_bindi
                        needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
 const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
                            (sslmode=require), or scram-sha-256 in its pg_hba.conf";
+/// The check of the lock table needs the type `regcollation`, which came with this version.
+const OLDEST_VERSION: u32 = 13;
+
 const UNSUPPORTED: &str = "asks for a login that dblock does not support, such as GSSAPI or \
                            OAuth; allow scram-sha-256 in its pg_hba.conf";
 
@@ -125,6 +128,10 @@ fn unfit(name: &str, value: &str, is_examined: bool) -> Option<String> {
     match name {
         "crdb_version" => Some(other("CockroachDB")),
         "server_version" if value.contains("-YB-") => Some(other("YugabyteDB")),
+        "server_version" if is_too_old(value) => Some(format!(
+            "is PostgreSQL {}, which is too old; dblock needs {OLDEST_VERSION} or newer",
+            quote(value)
+        )),
         // SQL_ASCII stores bytes as they come.
         "server_encoding" if !is_examined && !["UTF8", "SQL_ASCII"].contains(&value) => {
             Some(format!(
@@ -134,6 +141,14 @@ fn unfit(name: &str, value: &str, is_examined: bool) -> Option<String> {
         }
         _ => None,
     }
+}
+
+fn is_too_old(version: &str) -> bool {
+    let major = version.split(|c: char| !c.is_ascii_digit()).next();
+    // pgbouncer's own console reports a version such as 1.18.0/bouncer.
+    let is_postgres = !version.ends_with("/bouncer");
+    let major = major.and_then(|major| major.parse::<u32>().ok());
+    is_postgres && major.is_some_and(|major| major < OLDEST_VERSION)
 }
 
 /// Returns the server's next step in a login.

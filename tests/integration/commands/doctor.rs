@@ -353,7 +353,7 @@ fn latency_is_compared_with_the_ttl() {
 /// MariaDB reports whichever version it is configured to report.
 #[test]
 fn an_old_mariadb_is_found() {
-    let server = Server::start_with(&["--version=10.5.1-MariaDB"]);
+    let server = Server::start_with(&["--version=10.4.1-MariaDB"]);
     let database = Database::new(&server);
     complains(doctor(&database.url()), 0, &[("version", "warning")]);
 }

@@ -32,8 +32,10 @@ shift 6
 data=$(mktemp -d "$temp/dblock-server-XXXXXX") || exit 1
 echo "$data"
 if [ "$install" = mysql ]; then
-    own="--mysqlx=OFF --innodb-redo-log-capacity=16M"
+    own="--loose-mysqlx=OFF --loose-innodb-redo-log-capacity=16M"
     serve() {
+        # A build from conda-forge finds its libraries by itself.
+        [ ! -d "$program/conda-meta" ] || exec $within "$program/bin/mysqld" --no-defaults $user "$@"
         exec $within "$program/lib64/ld-linux-x86-64.so.2" \
             --library-path "$program/usr/lib/x86_64-linux-gnu:$program/usr/lib/mysql/private" \
             "$program/usr/sbin/mysqld" --no-defaults $user --basedir="$program/usr" \

@@ -97,6 +97,14 @@ fn an_unfit_server_gets_neither_password_nor_statement() {
         (&["R\0\0\0\x07"][..], "GSSAPI"),
         (&["R\0\0\0\nOAUTHBEARER\0\0"], "OAuth"),
         (&["R\0\0\0\nSCRAM-SHA-256\0\0", OK, "ZI"], "did not prove"),
+        (
+            &[OK, "Sserver_version\x0012.3\0", "ZI"],
+            "is too old; dblock needs 13",
+        ),
+        (
+            &[OK, "Sserver_version\x009.6.24\0", "ZI"],
+            "is too old; dblock needs 13",
+        ),
         (&[OK, "Scrdb_version\0v25\0", "ZI"], "CockroachDB"),
         (
             &[OK, "Sserver_version\x0015.2-YB-2025\0", "ZI"],
