@@ -1,4 +1,4 @@
-# Tests a tag such as v1.2.3, builds its packages, attaches them to its release, and pushes an image.
+# Tests a tag such as v1.2.3, builds and attests its packages, attaches them to its release, and pushes an image.
 name: release
 on:
   push:
@@ -8,6 +8,11 @@ permissions: {}
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    permissions:
+      contents: read
+
+  libraries:
+    uses: ./.github/workflows/libraries.yml
     permissions:
       contents: read
 
@@ -41,10 +46,13 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, build]
+    needs: [test, libraries, build]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
+      # For the attestation.
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
@@ -57,6 +65,9 @@ jobs:
           cat built/*/SHA256SUMS >packages/SHA256SUMS
           cd packages
           sha256sum --check SHA256SUMS
+      - uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+        with:
+          subject-checksums: packages/SHA256SUMS
       - run: |
           case $GITHUB_REF_NAME in *-*) set -- --prerelease ;; esac
           gh release create "$GITHUB_REF_NAME" --verify-tag "$@" --notes "See CHANGELOG.md." packages/*
