@@ -93,6 +93,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --at-most-once and the latest start of --wait'
 scheduled\t'A scheduler: print only problems'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l prefer -d 'With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'

@@ -4,9 +4,11 @@
 use clap::{Arg, Args as _, Command};
 
 use super::StoreArgs;
-use crate::exit::{self, Status};
 
 const RUN_PAGE: &str = include_str!("../../man/sections/run.txt");
+
+/// The exit statuses of each command, here and in the man pages.
+const STATUSES: &str = include_str!("../../man/sections/statuses.txt");
 
 /// The paragraph below the table of exit statuses, here and in the man pages.
 const OTHER_STATUSES: &str = include_str!("../../man/sections/other-statuses.txt");
@@ -183,15 +185,9 @@ fn job_variables() -> String {
 }
 
 fn run_statuses() -> String {
-    let of_other_commands = [
-        Status::Warning,
-        Status::Critical,
-        Status::Unknown,
-        Status::NotHeld,
-    ];
-    let rows = exit::TABLE.iter();
-    rows.filter(|row| !of_other_commands.contains(&row.status))
-        .map(|row| entry(&row.code.to_string(), "255".len(), row.meaning))
+    section(STATUSES, "run")
+        .filter_map(|line| line.split_once(":: "))
+        .map(|(code, meaning)| entry(code, "255".len(), meaning))
         .collect()
 }
 

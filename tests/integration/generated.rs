@@ -1,6 +1,7 @@
 //! The committed man pages, completions and tables match the code. `BLESS=1 tests/run generated`
 //! regenerates them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -69,7 +70,7 @@ fn page(name: &str, command: Command) -> String {
         .join(name.trim_start_matches("dblock-"))
         .with_extension("txt");
     let mut roff = Roff::new();
-    exit_status(&mut roff);
+    exit_status(&mut roff, name);
     extra_sections(&mut roff, &fs::read_to_string(sections).unwrap_or_default());
     see_also(&mut roff, name);
     text.push_str(&roff.render());
@@ -80,16 +81,45 @@ fn page(name: &str, command: Command) -> String {
     first + prologue + &parts.collect::<String>()
 }
 
-fn exit_status(roff: &mut Roff) {
-    roff.control("SH", ["EXIT STATUS"]);
-    for row in TABLE {
-        roff.control("TP", []);
-        roff.text([bold(row.code.to_string())]);
-        roff.text([roman(row.meaning)]);
+/// Returns the statuses under a heading of `statuses.txt`.
+fn statuses_under(heading: &str) -> BTreeMap<u8, &'static str> {
+    let rows = include_str!("../../man/sections/statuses.txt")
+        .lines()
+        .skip_while(|line| line.strip_prefix("# ") != Some(heading))
+        .skip(1)
+        .map_while(|line| line.split_once(":: "))
+        .map(|(code, meaning)| (code.parse().expect("a status"), meaning));
+    let rows = BTreeMap::from_iter(rows);
+    assert!(!rows.is_empty(), "statuses.txt lacks {heading:?}");
+    rows
+}
+
+/// Returns the statuses that a page lists. Only that of `dblock` itself has them all.
+fn statuses_of(page: &str) -> BTreeMap<u8, &'static str> {
+    let Some(command) = page.strip_prefix("dblock-") else {
+        return TABLE.iter().map(|row| (row.code, row.meaning)).collect();
+    };
+    let command = command.trim_end_matches("-show");
+    let mut rows = statuses_under("every command");
+    if !["completions", "config", "doctor"].contains(&command) {
+        rows.extend(statuses_under("every command that uses the store"));
     }
-    roff.control("PP", []);
-    let others = include_str!("../../man/sections/other-statuses.txt");
-    roff.text([roman(others.trim_end())]);
+    rows.extend(statuses_under(command));
+    rows
+}
+
+fn exit_status(roff: &mut Roff, page: &str) {
+    roff.control("SH", ["EXIT STATUS"]);
+    for (code, meaning) in statuses_of(page) {
+        roff.control("TP", []);
+        roff.text([bold(code.to_string())]);
+        roff.text([roman(meaning)]);
+    }
+    if ["dblock", "dblock-run"].contains(&page) {
+        roff.control("PP", []);
+        let others = include_str!("../../man/sections/other-statuses.txt");
+        roff.text([roman(others.trim_end())]);
+    }
 }
 
 /// Renders the hand-written sections of a page: `# TITLE`, `term:: text`, `$ code`, and paragraphs
@@ -172,6 +202,14 @@ fn man_pages() {
     there.sort();
     wanted.sort();
     assert_eq!(there, wanted, "man holds the pages and nothing else");
+}
+
+#[test]
+fn the_commands_together_have_each_exit_status_and_no_other() {
+    let pages = pages().into_iter().filter(|(name, _)| name != "dblock");
+    let listed = pages.flat_map(|(name, _)| statuses_of(&name).into_keys());
+    let all = TABLE.iter().map(|row| row.code);
+    assert_eq!(BTreeSet::from_iter(listed), BTreeSet::from_iter(all));
 }
 
 #[test]

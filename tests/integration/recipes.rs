@@ -431,3 +431,89 @@ fn a_service_on_one_host_at_a_time() {
     service.wait().code(0).quiet();
     assert_eq!(host.calls(), "worker \n");
 }
+
+#[test]
+fn a_job_that_needs_another_to_have_succeeded() {
+    let lines = recipe("A job that needs another")[0].replace("/opt/", "");
+    let commands = Vec::from_iter(lines.lines().map(cron_command));
+    let [dump, copy] = &commands[..] else {
+        panic!("two lines are expected");
+    };
+    let host = Host::new(&["copy.sh"]);
+    host.call(copy).run().code(2);
+    host.program("dump.sh", "exit 1");
+    host.call(dump).run().code(1);
+    host.call(copy).run().code(2);
+    assert_eq!(host.calls(), "dump.sh \n");
+
+    host.program("dump.sh", "");
+    host.call(dump).run().code(0);
+    host.call(copy).run().code(0);
+    assert_eq!(host.calls(), "dump.sh \ndump.sh \ncopy.sh \n");
+}
+
+#[test]
+fn a_job_that_each_host_runs_for_itself() {
+    let host = Host::new(&[]);
+    host.program("hostname", "#!/bin/sh\necho \"$NAME\"");
+    host.program("backup.sh", "[ \"$NAME\" = web-1 ]");
+    let command = cron_command(recipe("Watching a job")[0]).replace("/opt/", "");
+    for (name, status) in [("web-1", 0), ("web-2", 1)] {
+        let call = host.call(&command).env("NAME", name);
+        call.env("DBLOCK_PREFER", "web-1").run().code(status);
+    }
+    assert_eq!(host.calls(), "backup.sh \nbackup.sh \n");
+    let status = host.call("dblock status").run().code(0);
+    assert!(
+        status.text().contains("backup-web-2: FAILING"),
+        "{status:?}"
+    );
+    assert!(!status.text().contains("backup-web-1: "), "{status:?}");
+}
+
+#[test]
+fn an_account_that_can_only_look() {
+    let grants = recipe_in(include_str!("../../SECURITY.md"), "At a glance");
+    let statements = |sql: &str, viewer: &str| {
+        let sql = sql
+            .replace("viewer", viewer)
+            .replace("PASSWORD'", &format!("{PASSWORD}'"));
+        let statements = sql.lines().filter_map(|line| line.split_once(';'));
+        Vec::from_iter(statements.map(|(statement, _)| statement.to_owned()))
+    };
+    let looks = |store: &TestStore<'_>, url: String| {
+        store
+            .run("k")
+            .args(["--every", "1h"])
+            .job("exit 3")
+            .run()
+            .code(3);
+        let as_viewer = |words: &str| {
+            store
+                .shell(&format!("dblock {words}"))
+                .env("DBLOCK_URL", &url)
+                .run()
+        };
+        for command in ["status", "history", "history k", "metrics k"] {
+            let output = as_viewer(command).code(0).quiet();
+            assert!(output.text().to_lowercase().contains("fail"), "{output:?}");
+        }
+        as_viewer("block k").code(78);
+    };
+
+    let mysql = TestStore::on_one_server();
+    let database = mysql.database();
+    let viewer = format!("{}_viewer", database.user());
+    for statement in statements(&grants[0].replace("ops", database.name()), &viewer) {
+        database.server().execute(&statement);
+    }
+    looks(&mysql, database.url().replace(database.user(), &viewer));
+
+    let postgres = TestStore::postgres();
+    let database = postgres.pg();
+    let viewer = format!("{}_viewer", database.user());
+    for statement in statements(grants[1], &viewer) {
+        database.query(&statement);
+    }
+    looks(&postgres, database.url().replace(database.user(), &viewer));
+}

@@ -9,8 +9,31 @@ use super::{Act, End, Fault, Left, STATUS, Section, TERMINATED, Times, When};
 const INTRODUCTION: &str = "\
 # Each fault in each phase of a run
 
-Generated from `table.rs` by `BLESS=1 tests/run faults`. The legend is in
-[docs/testing.md](../../../../docs/testing.md#the-fault-matrix).
+Generated from `table.rs` by `BLESS=1 tests/run faults`.
+
+Each cell is a test: one run of dblock against a real MariaDB, through a proxy that injects the
+fault into one call. The runs use `--ttl 6s --connect-timeout 3s` and a job with a distinctive exit
+status. With these values, a renewal is due after 2 s, a call times out after 1.8 s, and the job gets
+SIGTERM if no renewal has succeeded for 4.2 s. With the default of `--ttl 30s` these times are 10 s, 9 s
+and 21 s.
+
+| term | meaning |
+|---|---|
+| runs | The job ran to completion, and dblock exited with its status, as without a fault. The row is gone. |
+| no job: 69 | The job was not started, because the database was unreachable or unavailable. A retry may help. |
+| no job: 78 | The job was not started, because of a configuration error. |
+| stopped: 76 | The job was stopped before its lease expired, because the lease could not be renewed. |
+| ended by the signal | The job was not started, and dblock died of SIGTERM within two seconds. |
+| row stays | The row could not be deleted, and expires after at most the TTL. dblock reports this if it can detect it. |
+| one call later | After one call timeout, 1.8 s at most. |
+| two calls later | After retrying the release for two call timeouts, 3.6 s. |
+| after `--connect-timeout` | When that time ran out, or earlier if there was nothing left to try. |
+| after `--wait` | When that time ran out. |
+| when the lease ends | After retrying a refused release for as long as the lease lasted. |
+| when the server is back | As soon as the server responds again. |
+
+*Once* means that the next attempt succeeds, *each time* that every call of this kind fails and
+all others succeed, and *for good* that nothing works from then on.
 ";
 
 /// Returns the whole document.
