@@ -4,6 +4,7 @@
 use std::iter::successors;
 use std::time::Duration;
 
+use super::decision::calendar::Calendar;
 use super::decision::due::{Due, Every, MINUTE};
 use super::state::ScheduleState;
 use crate::lock::rules::Rows;
@@ -130,13 +131,23 @@ impl ScheduleState {
         }
         // The line may have been edited. The gap begins once both the old and the new one were due.
         let first = match due.calendar() {
-            Some(calendar) => calendar.next(self.job.due_at().just_before()),
+            Some(calendar) => self
+                .first_due_time_in_own_zone(calendar)
+                .unwrap_or_else(|| calendar.next(self.job.due_at().just_before())),
             None => self.job.due_at(),
         };
         let gap = Missed::between(first, due)?;
         // A repeated call brings the same gap again.
         let is_new = gap.last > self.missed().unwrap_or_default().last;
         is_new.then_some(gap)
+    }
+
+    /// A job is declared in the zone in which it is due last. Its first success may show that it was
+    /// due before that.
+    fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
+        let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
+        let due = calendar.last(self.job.due_at());
+        (has_same_fields && !self.job.was_ever_settled() && due > self.job.since()).then_some(due)
     }
 }
 

@@ -455,11 +455,10 @@ fn a_job_that_needs_another_to_have_succeeded() {
 #[test]
 fn a_job_that_each_host_runs_for_itself() {
     let host = Host::new(&[]);
-    host.program("hostname", "#!/bin/sh\necho \"$NAME\"");
     host.program("backup.sh", "[ \"$NAME\" = web-1 ]");
     let command = cron_command(recipe("Watching a job")[0]).replace("/opt/", "");
     for (name, status) in [("web-1", 0), ("web-2", 1)] {
-        let call = host.call(&command).env("NAME", name);
+        let call = host.call(&command.replace("web-1", name)).env("NAME", name);
         call.env("DBLOCK_PREFER", "web-1").run().code(status);
     }
     assert_eq!(host.calls(), "backup.sh \nbackup.sh \n");

@@ -37,7 +37,7 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
     let line = match &put_off[..] {
         [] => return,
         [(due, state)] if only_key.is_some() => format!(
-            "its run of {} is only put off, and starts when the block ends; to drop it, block with --for {}, \
+            "its run of {} is only put off: a host that still waits starts it when the block ends; to drop it, block with --for {}, \
              or run '{} --reason TEXT' once it is due",
             moment_in_zone(*due, state.job.now),
             duration_word(length_that_drops(*due, state)),
@@ -52,7 +52,7 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
                 )
             };
             format!(
-                "these runs are only put off, and start when the block ends: {}; to drop one, run '{}' once it is due",
+                "these runs are only put off, and hosts that still wait start them when the block ends: {}; to drop one, run '{}' once it is due",
                 some_of(&Vec::from_iter(runs.iter().map(name))),
                 Suggester::current().command("resolve KEY --reason TEXT")
             )

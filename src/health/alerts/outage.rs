@@ -120,7 +120,9 @@ impl Outage {
     pub(super) fn may_recover(&self, facts: Facts<'_>) -> bool {
         if let Some(run) = facts.oldest_row(Holder::is_running) {
             let usual = facts.usual();
-            return run.held < RECOVERY || (usual.is_some() && is_usual(run.held, usual));
+            let grace = facts.schedule.and_then(|state| state.job.given_grace());
+            let allowed = RECOVERY.max(grace.unwrap_or_default());
+            return run.held < allowed || (usual.is_some() && is_usual(run.held, usual));
         }
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             return false;

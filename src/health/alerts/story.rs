@@ -17,7 +17,7 @@ use crate::lock::{Key, to_millis};
 use crate::output::text::rough;
 use crate::records::journal::Missed;
 use crate::records::{LedgerEntry, Story};
-use crate::schedule::MissKind;
+use crate::schedule::{MissKind, ScheduleState};
 use crate::system::moment::StoreTime;
 
 /// How long trouble may last before it is reported again.
@@ -138,15 +138,32 @@ impl Teller<'_> {
             None => true,
             // The receiver knows of that failure, which remains the trouble.
             Some(_) if self.facts.has_failed() => false,
-            // The time after a block belongs to its story.
+            Some(heard) if kind == Trouble::Blocked => {
+                !self.is_planned() && self.differs_from(heard, kind)
+            }
+            // The time after a block belongs to its story, unless the end of that is far off.
             Some(heard) => {
-                kind == Trouble::Blocked && !self.is_planned() && self.differs_from(heard, kind)
+                Trouble::named(heard) == Some(Trouble::Blocked) && self.is_next_run_far_off()
             }
         };
-        if is_news {
-            self.record(&problem);
-            self.notices.push(Notice::Trouble(problem));
+        if !is_news {
+            return;
         }
+        // It is recorded as maintenance all the same, or earlier versions would tell of the block again.
+        self.record(&problem);
+        let restore = self.causes.restore;
+        if let Some(restore) = restore.filter(|it| it.explains(Trouble::NotTried, self.facts)) {
+            let paused = problem.diagnosis.headline;
+            problem = Problem::new(restore.diagnosis(kind, self.facts));
+            problem.diagnosis.headline += &format!("; {paused}");
+        }
+        self.notices.push(Notice::Trouble(problem));
+    }
+
+    fn is_next_run_far_off(&self) -> bool {
+        let is_far =
+            |state: &ScheduleState| state.job.next_due(self.now).since(self.now) > REMINDER;
+        self.facts.schedule.is_some_and(is_far) && self.is_planned() && !self.facts.is_held()
     }
 
     fn is_news(&self, problem: &Problem) -> bool {

@@ -17,8 +17,8 @@ impl ScheduledJob {
             return due.in_best_zone(proven);
         };
         // A declaration alone shows nothing.
-        let has_had_a_start = !self.journal.dues.is_empty();
-        let has_fitted = has_had_a_start && proven.is_some_and(|stored| is_read_by(&named, stored));
+        let proven = proven.filter(|_| !self.journal.dues.is_empty());
+        let has_fitted = proven.is_some_and(|stored| is_read_by(&named, stored));
         let Some(unnamed) = due.in_unnamed_zone() else {
             let fits = named.is_on_time() || has_fitted;
             return if fits {

@@ -190,7 +190,8 @@ fn many_deployments_hide_neither_failures_nor_skips() {
     let status = fleet.dblock("status --all").code(0);
     assert!(status.text().contains("FAILING"), "{status:?}");
     let history = fleet.dblock("history").code(0);
-    assert_eq!(history.text().matches("unblocked").count(), 12);
+    let rows = history.text().lines();
+    assert_eq!(rows.filter(|row| row.contains("unblocked")).count(), 12);
     for text in [status.text(), history.text()] {
         assert!(!text.contains("dblock-commands"), "{text}");
     }

@@ -250,13 +250,52 @@ fn a_lost_success_is_a_warning_without_a_rerun_that_resolve_ends() {
 }
 
 #[test]
-fn a_block_after_a_restore_only_delays_the_warning() {
+fn a_block_after_a_restore_does_not_hide_the_warning() {
     let site = restored_site();
     assert_eq!(site.kinds("01-05 02:10"), NOTHING);
     site.0.at("01-05 02:11").dblock("block $K --for 4h").code(0);
-    site.only("01-05 04:00", "trouble info job");
+    let warning = site.only("01-05 04:00", "trouble warning job");
+    assert_says(
+        &warning.message,
+        &["gone back in time", "paused by"],
+        &["dblock run"],
+    );
+    assert_eq!(site.kinds("01-05 04:05"), NOTHING);
+    site.0.at("01-05 06:00").dblock("unblock $K").code(0);
     site.only("01-05 06:15", "trouble warning job");
     assert_eq!(site.kinds("01-05 06:20"), NOTHING);
+}
+
+#[test]
+fn a_monthly_run_that_a_block_has_cost_is_told_when_the_block_ends() {
+    let site = Site::new();
+    site.run("01-01 06:00", "--every '0 6 1 * *'");
+    site.0.at("01-31 12:00").dblock("block $K --for 4d").code(0);
+    site.only("02-01 08:00", "trouble info job");
+    site.0.at("02-03 12:00").dblock("unblock $K").code(0);
+    let lost = site.only("02-03 12:05", "trouble info job");
+    assert_says(&lost.message, &["due during a block"], &[]);
+    assert_eq!(site.kinds("02-05 12:05"), NOTHING);
+}
+
+#[test]
+fn a_run_that_hangs_after_an_outage_is_not_excused_for_ever() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.outage("01-05 01:50", "01-05 01:55");
+    site.only("01-05 03:30", "store-up info");
+    let options = format!("{NIGHTLY} --timeout 10h");
+    let gate = site.0.store.gate();
+    let mut run = site.0.cron(&options, &format!("echo $$; {}", gate.wait()));
+    run.job();
+    assert_eq!(site.kinds("01-05 03:35"), NOTHING);
+    let two_hours = 2 * 3600 * 1000;
+    site.0.store.query(&format!(
+        "UPDATE dblock_lock SET granted_at=granted_at-{two_hours} WHERE slot=0"
+    ));
+    site.only("01-05 05:35", "trouble critical job");
+    gate.open();
+    run.wait().code(0);
 }
 
 #[test]

@@ -383,7 +383,7 @@ fn a_signal_cancels_a_blocked_statement_unless_a_pool_is_in_between() {
 }
 
 #[test]
-fn accepts_the_same_input_as_libpq() {
+fn timing_accepts_the_same_input_as_libpq() {
     let server = Postgres::start();
     let database = Database::new(&server);
     let (url, user, name, port) = (
