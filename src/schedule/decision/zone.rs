@@ -110,7 +110,7 @@ mod tests {
     use crate::system::moment::HostTime;
 
     /// Starts a line for 02:00 in New York on a host in UTC. Returns the hours at which it runs.
-    fn runs(hours: impl Iterator<Item = u32>) -> Vec<u32> {
+    fn runs(hours: impl Iterator<Item = u32>, grace: Option<Duration>) -> Vec<u32> {
         let mut key = TestKey::default();
         let zones = [
             named_zone("America/New_York").expect("a zone"),
@@ -120,6 +120,7 @@ mod tests {
             let every = Every::Calendar("0 2 * * *".parse().expect("a calendar"));
             let mut due = Due::starting_at(every, at(hour * 60));
             due.names_zone = true;
+            due.grace = grace;
             let due = due.in_one_of(&zones);
             let has_to_run = key.arrive(&due).skip_reason.is_none();
             if has_to_run {
@@ -136,8 +137,10 @@ mod tests {
 
     #[test]
     fn a_line_that_asks_every_hour_runs_in_the_named_zone_whenever_it_begins() {
-        assert_eq!(runs(7..72), [7, 31, 55]);
-        assert_eq!(runs(2..72), [2, 7, 31, 55]);
+        assert_eq!(runs(7..72, None), [7, 31, 55]);
+        assert_eq!(runs(2..72, None), [2, 31, 55]);
+        let day = Duration::from_secs(24 * 3600);
+        assert_eq!(runs(2..72, Some(day)), [2, 7, 31, 55]);
     }
 
     #[test]
@@ -180,6 +183,6 @@ mod tests {
 
     #[test]
     fn a_cron_that_ignores_the_zone_runs_the_job_in_its_own() {
-        assert_eq!(runs([2, 26, 50].into_iter()), [2, 26, 50]);
+        assert_eq!(runs([2, 26, 50].into_iter(), None), [2, 26, 50]);
     }
 }

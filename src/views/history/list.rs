@@ -155,6 +155,8 @@ fn operator_and_reason(entry: &Entry) -> Option<String> {
     let who = at_host(&entry.claimant);
     match entry.why_resolved() {
         Some(why) => Some(format!("by {who}: {why}")),
+        // Nothing is added to "unblocked" or "retired".
+        None if entry.reason == Some(outcome(entry)) && entry.claimant.note.is_none() => None,
         None if entry.is_by_operator() => Some(format!(
             "{} by {who}{}",
             entry.reason.as_ref()?,
