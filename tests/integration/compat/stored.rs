@@ -42,7 +42,9 @@ pub(super) fn locks_and_history_stay(pairing: Pairing) {
     hand_over(pairing, write, |writer, reader, lease| {
         assert_same_rows(writer, reader, "status --json", 4);
         if pairing.store.has_history() {
-            assert_same_rows(writer, reader, "history --json", 3);
+            assert_same_rows(writer, reader, "history --json once closed failed", 3);
+            // The new version records the block, which an old one has to be able to list.
+            reader.ok("history --json").json();
         }
         assert_lease_is_usable(writer, reader, &lease);
 

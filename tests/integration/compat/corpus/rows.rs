@@ -15,7 +15,8 @@ use crate::support::redis::Redis;
 use crate::support::server::Rows;
 use crate::support::zookeeper::Client;
 
-/// Slots 59995 to 59999, 65533 and 65534 hold the state of `--every`, not leases.
+/// Slots 59995 to 59999, 65533 and 65534 hold the state of `--every`, not leases. No release records
+/// the commands of operators.
 const TABLES: [(&str, &str); 5] = [
     (
         "lock",
@@ -32,7 +33,7 @@ const TABLES: [(&str, &str); 5] = [
     (
         "history",
         "SELECT lock_key, slot, kind, outcome, status, signal_no, hearsay, command, note \
-         FROM dblock_history",
+         FROM dblock_history WHERE lock_key NOT LIKE 'dblock-commands-%'",
     ),
     // A sum, because an hour may end in the middle of a case.
     (

@@ -82,10 +82,10 @@ impl Trial {
         let home_text = home.to_string_lossy();
         let portable = |text: &str| text.replace(&*home_text, "~");
         let mut files = files_below(&home);
-        // SQLite's helper files come and go.
+        // SQLite's helper files come and go, and no release knows the memory of an alert line.
         files.retain(|path| {
             let path = path.to_string_lossy();
-            !path.ends_with("-wal") && !path.ends_with("-shm")
+            !path.ends_with("-wal") && !path.ends_with("-shm") && !path.contains("-memory-")
         });
         let calls = read(&log.join("calls"));
         assert!(!calls.is_empty(), "{} does not call dblock", case.name);
