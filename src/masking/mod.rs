@@ -1,6 +1,6 @@
 //! Hides the secrets in a job's command, before it is stored and again when it is shown. Pure.
 //!
-//! It knows the usual forms, not every program's: see SECURITY.md. It reads a script as a shell
+//! It knows the usual forms, not every program's: see dblock(1). It reads a script as a shell
 //! would, searches the values of its words, and traces each secret back to the text as it was
 //! written. So quotes hide no secret however deeply they are nested, and all else stays as it is.
 //!

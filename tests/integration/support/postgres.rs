@@ -324,8 +324,10 @@ impl Postgres {
                 ("default_transaction_isolation", "read committed"),
                 ("statement_timeout", "0"),
                 ("lock_timeout", "0"),
-                ("idle_session_timeout", "0"),
             ]);
+            if self.version() >= 14 {
+                parameters.push(("idle_session_timeout", "0"));
+            }
         }
         Session::open(&socket, &parameters)
     }

@@ -24,7 +24,7 @@ END
 printf '%s\n' "$@" >>config
 for jar in zookeeper zookeeper-jute slf4j-api slf4j-nop metrics-core snappy-java netty-buffer \
     netty-codec netty-common netty-handler netty-resolver netty-transport \
-    netty-transport-native-epoll netty-transport-native-unix-common
+    netty-transport-native-epoll netty-transport-native-unix-common commons-io
 do path=$path:$root/usr/share/java/$jar.jar; done
 exec java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData \
     -Dzookeeper.forceSync=no -cp "$path" org.apache.zookeeper.server.quorum.QuorumPeerMain config
