@@ -27,6 +27,9 @@ const EARLY: Duration = Duration::from_secs(50);
 /// How far apart two lines for one key may be and still share a run, unless `--grace` says.
 const STAGGER: Duration = Duration::from_secs(1800);
 
+/// How much of its `--wait` a start keeps for the store, however many hosts are preferred to it.
+const TIME_TO_GET_THE_LOCK: Duration = Duration::from_secs(10);
+
 /// How long a manual run of an interval job suppresses cron's runs.
 pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
 
@@ -364,10 +367,14 @@ impl Due {
 
     /// Returns how long this start leaves the job to the preferred hosts.
     pub(crate) fn head_start_of_others(&self) -> Duration {
-        match &self.preference {
-            Some(preference) if !self.attended => preference.delay_within(self.slack()),
-            _ => Duration::ZERO,
-        }
+        let Some(preference) = self.preference.as_ref().filter(|_| !self.attended) else {
+            return Duration::ZERO;
+        };
+        // A start that is later than its `--wait` loses the run.
+        let spare = self
+            .within_latest_start(Duration::MAX)
+            .saturating_sub(TIME_TO_GET_THE_LOCK);
+        preference.delay_within(self.slack().min(spare))
     }
 
     /// Returns how long a start can be put off, and still be on time and able to wait for the key.

@@ -78,11 +78,22 @@ mod tests {
         );
         let (mut strict, mut hurried, mut by_hand) = (hourly(60), hourly(60), hourly(60));
         strict.grace = Some(Duration::from_secs(4));
-        hurried.latest_start = Some(Duration::from_secs(6));
+        hurried.latest_start = Some(Duration::from_secs(16));
         by_hand.attended = true;
         assert_eq!(
             [strict, hurried, by_hand].map(|due| seconds(due, "a", "b")),
-            [2.0, 3.0, 0.0]
+            [2.0, 6.0, 0.0]
+        );
+    }
+
+    #[test]
+    fn a_start_that_is_close_to_the_end_of_its_wait_lets_nobody_go_first() {
+        let (mut short_wait, mut late_start) = (hourly(60), hourly(65));
+        short_wait.latest_start = Some(Duration::from_secs(2));
+        late_start.latest_start = Some(Duration::from_secs(305));
+        assert_eq!(
+            [short_wait, late_start].map(|due| seconds(due, "a", "b")),
+            [0.0, 0.0]
         );
     }
 
