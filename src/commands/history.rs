@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
-use self::reader::Matches;
+use self::reader::{Matches, Scope};
 use super::destination::{replace, screen};
 use super::listing::{self, RowFilter};
 use super::session::Session;
@@ -76,6 +76,14 @@ fn is_drawn(args: &HistoryArgs) -> bool {
     args.timeline.is_some() || args.html.is_some()
 }
 
+fn scope(args: &HistoryArgs) -> Scope {
+    if args.json {
+        Scope::Leases
+    } else {
+        Scope::LeasesAndCommands
+    }
+}
+
 /// Returns how many entries to show without `--limit`.
 fn default_limit(args: &HistoryArgs) -> u32 {
     if args.html.is_some() {
@@ -96,7 +104,9 @@ fn table(
     from: HostTime,
 ) -> Result<(), Error> {
     let mut table = HistoryTable::new(screen());
-    let matches = Matches::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
+    let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
+        table.measure(page);
+    })?;
     matches.each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
         let details = Details {
@@ -119,7 +129,7 @@ fn table(
 
 fn json(mut session: Session, query: &Query, from: HostTime) -> Result<(), Error> {
     let mut array = JsonArray::default();
-    let matches = Matches::search(&mut session, query, from, ROOM, |_| ())?;
+    let matches = Matches::search(&mut session, query, Scope::Leases, from, ROOM, |_| ())?;
     matches.each_page(&mut session, |session, entries| {
         let details = details(session, entries)?;
         let rows = entries
@@ -182,7 +192,8 @@ fn draw(
     query: &Query,
     from: HostTime,
 ) -> Result<(), Error> {
-    let entries = Matches::search(&mut session, query, from, u32::MAX, |_| ())?.entries;
+    let entries =
+        Matches::search(&mut session, query, scope(args), from, u32::MAX, |_| ())?.entries;
     let skips = if args.host.is_some() {
         // Skips are not counted by host.
         Vec::new()
@@ -240,7 +251,7 @@ fn follow(
     let mut polled = clock::now();
     let id = |entry: &Entry| entry.grant.clone();
     // Recent entries that the first query excludes must not show up as new.
-    let recent = reader::read(session.store()?, &since(polled))?;
+    let recent = reader::read(session.store()?, &since(polled), scope(args))?;
     let mut known: HashSet<Grant> = recent.iter().map(id).collect();
     let print = |session: &mut Session, entries: &[Entry]| -> Result<(), Error> {
         let quoted = if args.json { entries } else { &[] };
@@ -255,7 +266,7 @@ fn follow(
         }
         Ok(())
     };
-    let matches = Matches::search(&mut session, query, from, ROOM, |page| {
+    let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
         // The latest come first, and only those can be found again.
         if known.len() < recent.len() + ROOM as usize {
             known.extend(page.iter().map(id));
@@ -265,7 +276,7 @@ fn follow(
     let mut is_failing = false;
     while !interrupt.wait(FOLLOW_INTERVAL) {
         let poll = clock::now();
-        match reader::read(session.store()?, &since(polled)) {
+        match reader::read(session.store()?, &since(polled), scope(args)) {
             Ok(mut entries) => {
                 polled = poll;
                 is_failing = false;

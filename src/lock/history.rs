@@ -241,9 +241,14 @@ impl Entry {
         key.as_str().starts_with(Self::COMMANDS)
     }
 
+    /// Returns whether it is an entry of [`Self::of_command`], as it is stored.
+    pub(crate) fn is_stored_command(&self) -> bool {
+        self.kind == Kind::Block && Self::is_key_of_commands(&self.grant.key)
+    }
+
     /// Turns a stored entry of [`Self::of_command`] into one of the key that it is about.
     pub(crate) fn move_to_own_key(&mut self) {
-        if self.kind == Kind::Block && Self::is_key_of_commands(&self.grant.key) {
+        if self.is_stored_command() {
             self.grant.key = Key::from_store(std::mem::take(&mut self.claimant.command));
         }
     }

@@ -7,12 +7,13 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::lock::{Entry, Query, Token};
-use crate::store::{Span, Store, StoreError};
+use crate::store::{HistoryPage, Span, Store, StoreError};
 use crate::system::moment::HostTime;
 
 /// The entries that a query has found.
 pub(super) struct Matches {
     query: Query,
+    scope: Scope,
     /// All of them in the order of their ends, or none if they were too many.
     pub(super) entries: Vec<Entry>,
     pub(super) count: u32,
@@ -26,19 +27,65 @@ fn sort_key(entry: &Entry) -> SortKey {
     (entry.ended_at.unwrap_or(0), entry.grant.token)
 }
 
-/// Returns the query that also finds the commands of operators on its keys.
-fn with_commands(query: &Query) -> Query {
-    let mut query = query.clone();
-    let of_commands = Vec::from_iter(query.keys.iter().map(Entry::key_of_commands));
-    query.keys.extend(of_commands);
-    query
+/// Whether to list what `block`, `unblock` and `retire` have recorded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// For JSON, because scripts take a key's last entry for its last lease.
+    Leases,
+    LeasesAndCommands,
+}
+
+impl Scope {
+    /// Returns the query for the store, which has the commands under keys of their own.
+    fn stored_query(self, query: &Query) -> Query {
+        let mut stored = query.clone();
+        if self == Self::LeasesAndCommands {
+            let of_commands = query.keys.iter().map(Entry::key_of_commands);
+            stored.keys.extend(of_commands);
+        }
+        stored
+    }
+
+    /// Turns the store's entries into those to list.
+    fn apply(self, entries: &mut Vec<Entry>) {
+        match self {
+            Self::Leases => entries.retain(|entry| !entry.is_stored_command()),
+            Self::LeasesAndCommands => entries.iter_mut().for_each(Entry::move_to_own_key),
+        }
+    }
 }
 
 /// Reads the entries of a query that yields few.
-pub(super) fn read(store: &mut dyn Store, query: &Query) -> Result<Vec<Entry>, StoreError> {
-    let mut entries = store.history(&with_commands(query))?;
-    entries.iter_mut().for_each(Entry::move_to_own_key);
+pub(super) fn read(
+    store: &mut dyn Store,
+    query: &Query,
+    scope: Scope,
+) -> Result<Vec<Entry>, StoreError> {
+    let mut entries = store.history(&scope.stored_query(query))?;
+    scope.apply(&mut entries);
     Ok(entries)
+}
+
+fn read_page(
+    session: &mut Session,
+    query: &Query,
+    scope: Scope,
+    span: Span,
+) -> Result<HistoryPage, Error> {
+    let limit = query.limit as usize;
+    let mut stored = scope.stored_query(query);
+    let mut page = session.ask(|store| store.history_page(&stored, span))?;
+    let was_full = page.entries.len() >= limit;
+    scope.apply(&mut page.entries);
+    if was_full && page.entries.len() < limit {
+        // Commands that are not listed have used up a part of the limit.
+        stored.limit = u32::MAX;
+        page = session.ask(|store| store.history_page(&stored, span))?;
+        scope.apply(&mut page.entries);
+        let excess = page.entries.len().saturating_sub(limit);
+        page.entries.drain(..excess);
+    }
+    Ok(page)
 }
 
 impl Matches {
@@ -47,6 +94,7 @@ impl Matches {
     pub(super) fn search(
         session: &mut Session,
         query: &Query,
+        scope: Scope,
         from: HostTime,
         room: u32,
         mut inspect: impl FnMut(&[Entry]),
@@ -60,8 +108,7 @@ impl Matches {
         while query.limit > 0
             && let Some(span) = rest
         {
-            let mut page = session.ask(|store| store.history_page(&with_commands(&query), span))?;
-            page.entries.iter_mut().for_each(Entry::move_to_own_key);
+            let page = read_page(session, &query, scope, span)?;
             inspect(&page.entries);
             for entry in page.entries.into_iter().rev() {
                 // The scan goes backwards, so each entry is the oldest so far.
@@ -83,6 +130,7 @@ impl Matches {
         query.limit = u32::MAX;
         Ok(Self {
             query,
+            scope,
             entries,
             count,
             bounds,
@@ -106,9 +154,7 @@ impl Matches {
             backwards: false,
         });
         while let Some(span) = rest {
-            let mut page =
-                session.ask(|store| store.history_page(&with_commands(&self.query), span))?;
-            page.entries.iter_mut().for_each(Entry::move_to_own_key);
+            let mut page = read_page(session, &self.query, self.scope, span)?;
             page.entries
                 .retain(|entry| (first..=last).contains(&sort_key(entry)));
             each(session, &page.entries)?;

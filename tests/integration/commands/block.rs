@@ -156,6 +156,23 @@ fn the_history_says_who_has_blocked_unblocked_and_retired_a_key() {
 }
 
 #[test]
+fn a_script_finds_the_same_last_run_in_the_history_after_a_block() {
+    for fleet in [Fleet::embedded(), Fleet::on_server()] {
+        fleet.cron("", "exit 3").wait().code(3);
+        fleet.cron("", "true").wait().code(0);
+        let answers = || {
+            let lines = ["", "$K", "--limit 1", "$K --limit 1", "--limit 2"];
+            lines.map(|line| fleet.dblock(&format!("history --json {line}")).json())
+        };
+        let before = answers();
+        assert_eq!(before[2][0]["status"], 0);
+        fleet.dblock("block $K --for 1h").code(0);
+        fleet.dblock("unblock $K").code(0);
+        assert_eq!(answers(), before);
+    }
+}
+
+#[test]
 fn a_misspelt_key_stays_unknown_however_often_it_is_blocked() {
     let fleet = Fleet::embedded();
     for _ in 0..2 {

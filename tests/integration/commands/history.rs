@@ -109,11 +109,7 @@ fn every_outcome_is_recorded(store: &TestStore) {
     // A refused request leaves no entry.
     store.dblock().args(["block", "busy"]).run().code(0);
     store.run("busy").job("echo no").run().code(75);
-    let entries = history(store, &["busy"]);
-    assert_eq!(
-        Vec::from_iter(entries.iter().map(|entry| &entry["kind"])),
-        ["block"]
-    );
+    assert_eq!(history(store, &["busy"]).len(), 0);
 }
 
 fn manual_leases_are_recorded(store: &TestStore) {

@@ -42,9 +42,15 @@ pub(super) fn locks_and_history_stay(pairing: Pairing) {
     hand_over(pairing, write, |writer, reader, lease| {
         assert_same_rows(writer, reader, "status --json", 4);
         if pairing.store.has_history() {
-            assert_same_rows(writer, reader, "history --json once closed failed", 3);
-            // The new version records the block, which an old one has to be able to list.
-            reader.ok("history --json").json();
+            let of_all_keys = "history --json blocked once closed failed leased";
+            assert_same_rows(writer, reader, of_all_keys, 3);
+            // To a release, the record of the block is an entry of one more key.
+            for host in [writer, reader] {
+                let entries = host.ok("history --json").json();
+                let entries = entries.as_array().expect("an array").iter();
+                let leases = entries.filter(|entry| entry["kind"] != "block");
+                assert_eq!(leases.count(), 3, "{host:?}");
+            }
         }
         assert_lease_is_usable(writer, reader, &lease);
 
