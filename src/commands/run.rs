@@ -29,7 +29,6 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
-use crate::lease::acquire::Refusal;
 use crate::masking;
 use crate::output::{self, Console};
 use crate::system::clock;
@@ -104,7 +103,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             setup.guard.dismiss();
             let due = setup.due.as_ref();
             let is_reported = outage.has_reported(&refusal);
-            let is_outage = matches!(&refusal, Refusal::Failed(error) if error.is_outage());
+            let turn = mail.and_then(|mail| mail.turn_of(&refusal, due));
             let remarks = &obtained.remarks;
             let mut refused = match due {
                 Some(due) => {
@@ -118,10 +117,8 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             if is_reported {
                 refused.kind = RefusalKind::Reported;
             }
-            match mail.zip(due) {
-                Some((mail, due)) if is_outage => mail.limit(&mut refused, due),
-                Some((mail, _)) => mail.reset(),
-                None => {}
+            if let Some(turn) = turn {
+                turn.apply_to(&mut refused);
             }
             Ok(epilogue.refuse(refused, due, waited, console, Some(&mut setup.events)))
         }

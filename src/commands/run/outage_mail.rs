@@ -2,6 +2,7 @@
 
 use crate::commands::refusal::Refused;
 use crate::commands::state_file::StateFile;
+use crate::lease::acquire::Refusal;
 use crate::lock::Key;
 use crate::schedule::Due;
 use crate::store::Endpoint;
@@ -16,20 +17,40 @@ impl OutageMail {
         Self(StateFile::about("dblock-outage", host, &[subject]))
     }
 
-    /// Silences the refusal of a start that could not reach the store, unless it is the one to report that.
-    pub(super) fn limit(&self, refused: &mut Refused, due: &Due) {
+    /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.
+    pub(super) fn turn_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailTurn> {
+        let due = due?;
+        if !matches!(refusal, Refusal::Failed(error) if error.is_outage()) {
+            self.reset();
+            return None;
+        }
         let last = self
             .0
             .read(|text| text.parse().ok().map(HostTime::from_unix_millis));
         if last.is_some_and(|started| !due.is_a_day_after(started)) {
-            refused.is_repeated = true;
-        } else if self.0.write(&due.started.unix_millis().to_string()) {
-            refused.add_remark("while that lasts, this host says so once a day");
+            return Some(MailTurn::StaysSilent);
         }
+        let is_noted = self.0.write(&due.started.unix_millis().to_string());
+        is_noted.then_some(MailTurn::Reports)
     }
 
     /// Notes that the store has answered, so that the next outage is reported at once.
     pub(super) fn reset(&self) {
         self.0.remove();
+    }
+}
+
+/// Whether a start is the one to report an outage.
+pub(super) enum MailTurn {
+    Reports,
+    StaysSilent,
+}
+
+impl MailTurn {
+    pub(super) fn apply_to(self, refused: &mut Refused) {
+        match self {
+            Self::Reports => refused.add_remark("while that lasts, this host says so once a day"),
+            Self::StaysSilent => refused.is_repeated = true,
+        }
     }
 }
