@@ -190,6 +190,11 @@ fn declare_jobs(
 
     let stored = StoredJobs::new(&stored, &jobs, declarer.crontab);
     let mut lines = vec![format!("jobs declared: {}", jobs.len())];
+    lines.extend(
+        crontab::undeclarable(table)
+            .iter()
+            .map(|note| input.describe(note)),
+    );
     let mut key_doubts = Vec::new();
     for job in &jobs {
         let Some(key_doubt) = stored.key_doubt(job) else {

@@ -222,10 +222,13 @@ impl Installer<'_> {
         }
         self.warn_of_mistakes(&draft)?;
         let text = converted.with(&additions);
+        let mut remarks = Vec::from_iter(survey.remarks.iter().cloned());
+        let undeclarable = crontab::undeclarable(&self.read(&text)?);
+        remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
         Ok(Plan {
             answers: self.record(replies, &text, survey)?,
             text,
-            remarks: Vec::from_iter(survey.remarks.iter().cloned()),
+            remarks,
             is_confirmed: false,
         })
     }

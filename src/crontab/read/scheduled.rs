@@ -101,11 +101,30 @@ pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>,
         .collect())
 }
 
+/// Returns a note on each scheduled job that [`expected`] leaves out because a shell has to expand its key
+/// or its schedule.
+pub(crate) fn undeclarable(table: &Table<'_>) -> Vec<LineNote> {
+    let jobs = scheduled(table).unwrap_or_default();
+    let note = |ScheduledLine { job, locked, .. }: &ScheduledLine<'_>| {
+        let needs_shell = |option: &&str| locked.value(option).is_some_and(is_expanded_by_shell);
+        let option = ["key", "every"].into_iter().find(needs_shell)?;
+        Some(job.note(format!(
+            "this job is not declared, because its --{option} is known only when the line runs; \
+             the store learns of the job, and of a new time, at its next run"
+        )))
+    };
+    Vec::from_iter(jobs.iter().filter_map(|lines| note(lines.first()?)))
+}
+
+fn is_expanded_by_shell(value: &str) -> bool {
+    value.contains(['$', '`'])
+}
+
 /// Returns `None` if the job's key or schedule is invalid, or known only when cron runs the line.
 fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<ExpectedJob<'a>> {
     let ScheduledLine { job, locked, .. } = lines.first()?;
     let key = locked.value("key")?;
-    if key.contains(['$', '`']) {
+    if is_expanded_by_shell(key) {
         return None;
     }
     let every = with_cron_zone(locked.value("every")?, job);

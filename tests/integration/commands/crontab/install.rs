@@ -20,6 +20,15 @@ pub(super) const PREFER: &str = "Prefer ";
 pub(super) const ALERT: &str = "Add that line? [YES/no] ";
 pub(super) const INSTALL: &str = "Install the new crontab? [YES/no] ";
 
+/// The answers of a user who takes each proposal for [`REPORT`], and then declines to install it.
+const REFUSAL: [(&str, &str); 5] = [
+    ("[ONE/every] ", ""),
+    ("[NO/yes] ", ""),
+    (PREFER, ""),
+    (ALERT, ""),
+    (INSTALL, "no"),
+];
+
 /// Like Debian's crontab(1), it installs whatever it is given, even an empty input.
 const CRONTAB: &str = r#"#!/bin/sh
 cd "${0%/*}"
@@ -242,18 +251,27 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
 }
 
 #[test]
+fn a_job_that_cannot_be_declared_is_named() {
+    let host = Host::new(
+        "0 4 * * * dblock run --every '0 4 * * *' --key backup-$(hostname) -- /opt/backup.sh\n\
+         0 5 * * * dblock run --every \"$EVERY\" --key copy -- /opt/copy.sh\n",
+    );
+    let remarks = [
+        "jobs declared: 0",
+        "line 1: this job is not declared, because its --key",
+        "line 2: this job is not declared, because its --every",
+    ];
+    host.install("--yes").code(0).says(&remarks);
+    let declare = host.shell("crontab -l | dblock crontab --declare");
+    declare.run().code(0).says(&remarks);
+}
+
+#[test]
 fn nothing_changes_unless_the_user_agrees() {
     let host = Host::new(REPORT);
     host.install("").code(64).says(&["one host", "--yes"]);
-    let refusal = [
-        ("[ONE/every] ", ""),
-        ("[NO/yes] ", ""),
-        (PREFER, ""),
-        (ALERT, ""),
-        (INSTALL, "no"),
-    ];
     assert_eq!(
-        answer(host.type_in("dblock crontab --install"), &refusal),
+        answer(host.type_in("dblock crontab --install"), &REFUSAL),
         64
     );
     for (key, status) in [(CTRL_D, 64), (CTRL_C, 130)] {
@@ -368,17 +386,10 @@ fn slips_leave_the_crontab_as_it_was() {
 #[test]
 fn crontab_survives_a_pipe_that_a_person_has_added() {
     let host = Host::new(REPORT);
-    let refusal = [
-        ("[ONE/every] ", ""),
-        ("[NO/yes] ", ""),
-        (PREFER, ""),
-        (ALERT, ""),
-        (INSTALL, "no"),
-    ];
     assert_eq!(
         answer(
             host.type_in("dblock crontab --install | crontab -"),
-            &refusal
+            &REFUSAL
         ),
         0
     );
