@@ -142,6 +142,27 @@ fn on_mariadb() {
 }
 
 #[test]
+fn on_mariadb_new_runs_work_throughout_a_rotation_with_two_passwords() {
+    let (server, folder) = (Server::start(), cleanup::directory());
+    let database = Database::new(&server);
+    let run = |password| {
+        let run = PASSWORD_FILE(folder.path(), password);
+        let run = run.env("DBLOCK_URL", database.url_at(server.port()));
+        run.args(["run", "-k", "k", "true"]).run()
+    };
+    let alter = |how: &str| server.execute(&format!("ALTER USER {}@'%' {how}", database.user()));
+    alter(&format!(
+        "IDENTIFIED VIA mysql_native_password USING PASSWORD('{PASSWORD}') \
+         OR mysql_native_password USING PASSWORD('new')"
+    ));
+    run(PASSWORD).code(0);
+    run("new").code(0);
+    alter("IDENTIFIED BY 'new'");
+    run("new").code(0);
+    run(PASSWORD).code(78);
+}
+
+#[test]
 fn on_postgres() {
     let (server, other) = (Postgres::start(), Postgres::shared());
     let database = postgres::Database::new(&server);
