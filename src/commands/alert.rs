@@ -199,7 +199,7 @@ impl Alert {
         now: StoreTime,
     ) -> Result<Overview, Error> {
         self.filter.former_keys = FormerKeys::FailedWithin(self.memory.unreported_time(now));
-        self.filter.watched_keys = known.cloned().collect();
+        self.filter.watched_keys = known.cloned().chain(self.memory.forgotten_keys()).collect();
         let overview = survey_with_output(&mut self.session, &self.filter)?;
         if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
@@ -303,6 +303,7 @@ impl Alert {
         let store_is_back = self.away_since.map(|away_since| Return {
             away_since,
             jobs: self.memory.jobs_of_outage(),
+            unscheduled: self.memory.unscheduled_jobs_of_outage(),
         });
         let Some(message) = Message::of(&self.receiver.host, batch, store_is_back) else {
             self.session.console.info(&"nothing has changed");
@@ -344,6 +345,7 @@ impl Alert {
         ledgers::write(session, receiver, ledger, slots, || lock.keep())?;
 
         for update in batch {
+            self.memory.note_told(update);
             lock.keep();
             if update.tells_of_suspicion() {
                 let mark = |rows: &mut _, now| schedule::note_suspicion_told(rows, receiver, now);

@@ -10,12 +10,17 @@ use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lock::{Entry, Key};
 use crate::output;
+use crate::output::sentences::missed_times;
 use crate::records::Repeats;
+use crate::records::journal::Missed;
+use crate::schedule::ScheduleState;
+use crate::system::clock;
 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let key = required_key(&args.key)?;
     let console = session.console;
     let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
+    let untold_gap = untold_gap(&mut session, key)?;
     session.ask(|store| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
@@ -54,8 +59,23 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     } else {
         console.info(&text);
     }
+    if let Some(gap) = untold_gap {
+        let times = missed_times(gap, clock::host_time());
+        console.advise(&format_args!(
+            "no alert has said yet that it had no success {times}, and now none will"
+        ));
+    }
     advise_of_run_in_progress(&mut session, key);
     Ok(Exit::SUCCESS)
+}
+
+/// Returns the last missed due times if nobody has heard of them. They go with the schedule.
+fn untold_gap(session: &mut Session, key: &Key) -> Result<Option<Missed>, Error> {
+    let schedules = session.optional(|store| store.logbooks(Some(key)))?;
+    Ok(schedules
+        .first()
+        .and_then(ScheduleState::missed)
+        .filter(|gap| !gap.told))
 }
 
 fn advise_of_run_in_progress(session: &mut Session, key: &Key) {

@@ -3,13 +3,14 @@
 //!
 //! One trouble is one story: a beginning, a reminder each day, and an end. `condition.rs` judges
 //! the present, and `story.rs` decides what that adds to the story. What the host remembers, in `memory.rs`,
-//! may explain a trouble: see `outage.rs` and `restore.rs`.
+//! may explain a trouble: see `outage.rs`, `restore.rs` and `incidents.rs`.
 //!
 //! Hosts of version 0.2.1 share the receiver's ledger. They report a recovery whenever they see no
 //! diagnosis, and trouble whenever its name differs from the recorded one. So these rules may stay
 //! silent where that version speaks, but never record what it would correct.
 
 mod condition;
+mod incidents;
 mod memory;
 mod notice;
 mod outage;
@@ -40,8 +41,10 @@ pub(crate) fn updates_for(
     now: StoreTime,
 ) -> Vec<KeyUpdate> {
     let mut updates = Vec::new();
-    for key in keys_to_compare(overview, known) {
+    let forgotten = Vec::from_iter(memory.forgotten_keys());
+    for key in keys_to_compare(overview, known.keys().chain(&forgotten)) {
         let before = known.get(key).cloned().unwrap_or_default();
+        let before = memory.incidents.recall(overview.facts(key), before);
         let causes = memory.causes(overview.facts(key), &before);
         let mut update = story::continue_story(overview, key, before.clone(), causes, now);
         restarts::add_to(&mut update, overview.facts(key), receiver);
@@ -68,11 +71,11 @@ pub(crate) fn updates_for(
 /// Returns the keys that have a schedule or trouble, and those that the receiver knows of.
 fn keys_to_compare<'a>(
     overview: &'a Overview,
-    known: &'a BTreeMap<Key, LedgerEntry>,
+    known: impl Iterator<Item = &'a Key>,
 ) -> BTreeSet<&'a Key> {
     let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
     keys.extend(overview.diagnoses.keys());
-    keys.extend(known.keys());
+    keys.extend(known);
     // The lease of a host that has died while it told a receiver is no job in trouble.
     keys.retain(|key| !Ledger::is_key(key));
     keys

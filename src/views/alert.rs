@@ -35,16 +35,26 @@ pub(crate) struct Return<'a> {
     pub away_since: HostTime,
     /// The keys whose jobs it has kept from running, or has stopped.
     pub jobs: Vec<&'a str>,
+    /// Those of them that have no schedule. This may be the only message about their runs.
+    pub unscheduled: Vec<&'a str>,
 }
 
 impl Return<'_> {
     fn item(&self, host: &str) -> AlertItem {
         let since = moment_in_zone(self.away_since, clock::host_time());
         let mut text = format!("{host} can use the store again, which it could not since {since}");
-        if !self.jobs.is_empty() {
-            let jobs = some_of(&self.jobs);
+        let mut scheduled = self.jobs.clone();
+        scheduled.retain(|job| !self.unscheduled.contains(job));
+        if !scheduled.is_empty() {
+            let jobs = some_of(&scheduled);
             text += &format!(
                 ". The outage has held up {jobs}; you will be told of each due time that is lost"
+            );
+        }
+        if !self.unscheduled.is_empty() {
+            let jobs = some_of(&self.unscheduled);
+            text += &format!(
+                ". The outage has stopped a run of {jobs}, which dblock will not start again"
             );
         }
         AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)

@@ -1,5 +1,6 @@
 //! What an alert line remembers on its host, because the store cannot: when the store was away, which
-//! maintenance was announced, and the last success of each scheduled job.
+//! maintenance was announced, and what a restore would remove: the last success of each scheduled job,
+//! and the open incidents.
 //!
 //! The JSON is a stored format. A line without it knows no causes, and takes each trouble at face value.
 
@@ -8,6 +9,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::incidents::OpenIncidents;
+use super::notice::KeyUpdate;
 use super::outage::Outage;
 use super::restore::{Restore, SeenSuccess};
 use crate::health::facts::Facts;
@@ -31,6 +34,7 @@ pub(crate) struct HostMemory {
     /// The last outage that has ended.
     outage: Option<Outage>,
     successes: BTreeMap<String, SeenSuccess>,
+    pub(super) incidents: OpenIncidents,
 }
 
 /// What may explain the trouble of one key.
@@ -53,6 +57,7 @@ impl HostMemory {
             let outage = Outage::new(overview, known, (last_seen, noticed), now);
             self.outage = Some(outage.joined_to(self.outage.take()));
         }
+        let known_restore = self.last_restore();
         // A job without a schedule has been retired, and is forgotten.
         let mut before = std::mem::take(&mut self.successes);
         for state in &overview.schedules {
@@ -61,6 +66,24 @@ impl HostMemory {
             self.successes
                 .extend(seen.map(|seen| (key.to_string(), seen)));
         }
+        self.incidents
+            .follow(known, self.last_restore() > known_restore);
+    }
+
+    /// Notes what this line has just told its receiver.
+    pub(crate) fn note_told(&mut self, update: &KeyUpdate) {
+        self.incidents.note(&update.key, &update.entry);
+    }
+
+    /// Returns the keys that the receiver knows of, although its ledger may not.
+    pub(crate) fn forgotten_keys(&self) -> impl Iterator<Item = Key> {
+        self.incidents.forgotten_keys()
+    }
+
+    /// Returns when the store was last found to have lost a success that still matters.
+    fn last_restore(&self) -> Option<StoreTime> {
+        let restores = self.successes.values().filter_map(SeenSuccess::restore);
+        restores.map(|restore| restore.noticed).max()
     }
 
     /// Returns how far back a failure may lie that the receiver does not know of.
@@ -77,6 +100,11 @@ impl HostMemory {
         self.outage.iter().flat_map(Outage::jobs).collect()
     }
 
+    /// Returns those of them that have no schedule, so that nothing makes up for their stopped runs.
+    pub(crate) fn unscheduled_jobs_of_outage(&self) -> Vec<&str> {
+        self.outage.iter().flat_map(Outage::unscheduled).collect()
+    }
+
     pub(super) fn causes(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Causes<'_> {
         let seen_here = self
             .successes
@@ -85,9 +113,7 @@ impl HostMemory {
         let seen_elsewhere = entry.story.restore_noticed.map(Restore::seen_elsewhere);
         // A job without a schedule has no success to lose, so the other jobs have to show it.
         let of_other_jobs = || {
-            let restores = self.successes.values().filter_map(SeenSuccess::restore);
-            let noticed = restores.map(|restore| restore.noticed).max();
-            noticed
+            self.last_restore()
                 .filter(|_| facts.schedule.is_none())
                 .map(Restore::seen_elsewhere)
         };
@@ -106,8 +132,9 @@ mod tests {
     fn the_stored_format_stays() {
         let text = concat!(
             r#"{"last_report":1,"maintenance_end":2,"is_outage_planned":true,"#,
-            r#""outage":{"last_seen":3,"noticed":4,"ended":5,"jobs":["a"]},"#,
-            r#""successes":{"a":{"at":6,"host":"web-1","last_miss":7,"lost_since":8}}}"#
+            r#""outage":{"last_seen":3,"noticed":4,"ended":5,"jobs":["a","b"],"unscheduled":["b"]},"#,
+            r#""successes":{"a":{"at":6,"host":"web-1","last_miss":7,"lost_since":8}},"#,
+            r#""incidents":{"b":{"trouble":"FAILING","at":9,"is_forgotten":true}}}"#
         );
         let memory: HostMemory = serde_json::from_str(text).expect("JSON");
         assert_eq!(serde_json::to_string(&memory).expect("JSON"), text);

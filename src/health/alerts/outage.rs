@@ -36,6 +36,8 @@ pub(super) struct Outage {
     ended: StoreTime,
     /// The keys whose jobs it has kept from running, or has stopped.
     jobs: BTreeSet<String>,
+    /// Those of them that have no schedule, apart from those of an earlier outage.
+    unscheduled: BTreeSet<String>,
 }
 
 impl Outage {
@@ -50,7 +52,7 @@ impl Outage {
             last_seen: last_seen - SAME_MINUTE,
             noticed,
             ended: now,
-            jobs: BTreeSet::new(),
+            ..Self::default()
         };
         for key in overview.keys() {
             let facts = overview.facts(key);
@@ -60,6 +62,9 @@ impl Outage {
             let is_held_up = outage.lost_due_time(facts).is_some() && !overview.is_blocked(key);
             if (is_stopped || is_held_up) && !Ledger::is_key(key) {
                 outage.jobs.insert(key.to_string());
+                if facts.schedule.is_none() {
+                    outage.unscheduled.insert(key.to_string());
+                }
             }
         }
         outage
@@ -77,6 +82,10 @@ impl Outage {
 
     pub(super) fn jobs(&self) -> impl Iterator<Item = &str> {
         self.jobs.iter().map(String::as_str)
+    }
+
+    pub(super) fn unscheduled(&self) -> impl Iterator<Item = &str> {
+        self.unscheduled.iter().map(String::as_str)
     }
 
     /// Returns the last due time within the outage, if the job has had no success since.

@@ -45,6 +45,11 @@ impl SeenSuccess {
                 seen.lost_since.get_or_insert(state.job.now);
                 return Some(seen);
             }
+            // After `resolve` the store still lacks it, and a second restore would undo only that.
+            if state.job.last_success().is_none_or(|(_, at)| at < seen.at) {
+                seen.lost_since = None;
+                return Some(seen);
+            }
         }
         let (host, at) = state.job.last_success()?;
         Some(Self {

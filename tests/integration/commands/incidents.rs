@@ -250,6 +250,73 @@ fn a_lost_success_is_a_warning_without_a_rerun_that_resolve_ends() {
 }
 
 #[test]
+fn a_second_restore_after_resolve_is_a_warning_too() {
+    let site = restored_site();
+    site.only("01-05 10:00", "trouble warning job");
+    site.0.dblock("resolve job --reason 'it had run'").code(0);
+    site.only("01-05 10:10", "recovered info job");
+    site.restore();
+    let warning = site.only("01-05 10:30", "trouble warning job");
+    assert_says(&warning.message, &["gone back in time"], &["cron"]);
+}
+
+#[test]
+fn an_incident_that_a_restore_has_forgotten_ends_once_with_the_next_success() {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    site.dump();
+    site.run("01-05 02:00", NIGHTLY);
+    for _ in 0..2 {
+        site.0.dblock("run --key deploy false").code(1);
+    }
+    site.only("01-05 02:05", "trouble critical deploy");
+    assert_eq!(site.changes_on("web-2", "01-05 02:05").len(), 0);
+    site.restore();
+    site.only("01-05 10:00", "trouble warning job");
+    assert_eq!(site.changes_on("web-2", "01-05 10:00").len(), 0);
+
+    site.0
+        .at("01-05 11:00")
+        .dblock("run --key deploy true")
+        .code(0);
+    site.only("01-05 11:05", "recovered info deploy");
+    assert_eq!(site.changes_on("web-2", "01-05 11:05").len(), 0);
+    assert_eq!(site.kinds("01-05 11:10"), NOTHING);
+}
+
+#[test]
+fn the_end_of_an_outage_names_a_stopped_run_that_gc_has_cleared_away() {
+    let site = Site::new();
+    assert_eq!(site.kinds("01-04 01:00"), NOTHING);
+    site.0.dblock("acquire --key plain --ttl 1m").code(0);
+    // A run that has lost the store leaves such a lease behind.
+    site.0
+        .store
+        .query("UPDATE dblock_lock SET kind='run', expire_at=1 WHERE lock_key='plain'");
+    site.take_store_away();
+    site.only("01-04 01:05", "store-down critical");
+    site.restore();
+    site.0.at("01-04 01:20").dblock("gc").code(0);
+    let end = site.only("01-04 01:21", "store-up info");
+    assert_says(&end.summary, &["has stopped a run of plain"], &["due time"]);
+}
+
+#[test]
+fn retire_shows_missed_due_times_that_no_alert_has_told_of() {
+    for is_told in [false, true] {
+        let site = Site::new();
+        site.run("01-04 02:00", NIGHTLY);
+        site.run("01-06 02:00", NIGHTLY);
+        if is_told {
+            site.only("01-06 02:05", "missed warning job");
+        }
+        let retired = site.0.dblock("retire job --verbose").code(0);
+        let is_shown = retired.stderr.contains("had no success at Tue 02:00");
+        assert_eq!(is_shown, !is_told, "{retired:?}");
+    }
+}
+
+#[test]
 fn a_block_after_a_restore_does_not_hide_the_warning() {
     let site = restored_site();
     assert_eq!(site.kinds("01-05 02:10"), NOTHING);
