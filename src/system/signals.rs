@@ -294,7 +294,8 @@ fn unblock_and_raise(number: i32) {
 /// terminal. SIGTERM keeps its default action.
 #[derive(Debug)]
 pub struct Interrupt {
-    receiver: std::sync::mpsc::Receiver<()>,
+    /// `None` if the caller has Ctrl-C ignored, as a script has for a command in the background.
+    receiver: Option<std::sync::mpsc::Receiver<()>>,
 }
 
 impl Interrupt {
@@ -305,16 +306,25 @@ impl Interrupt {
     /// Returns an error if handlers are already installed.
     pub fn install() -> io::Result<Self> {
         install_once()?;
+        if is_ignored(libc::SIGINT) {
+            return Ok(Self { receiver: None });
+        }
         let (sender, receiver) = std::sync::mpsc::channel();
         #[expect(clippy::disallowed_methods, reason = "this is the place for it")]
         ctrlc::try_set_handler(move || sender.send(()).unwrap_or_default())
             .map_err(io::Error::other)?;
-        Ok(Self { receiver })
+        Ok(Self {
+            receiver: Some(receiver),
+        })
     }
 
     /// Waits up to `pause`, and returns whether Ctrl-C was pressed.
     pub fn wait(&self, pause: std::time::Duration) -> bool {
-        self.receiver.recv_timeout(pause).is_ok()
+        let Some(receiver) = &self.receiver else {
+            super::clock::pause(pause);
+            return false;
+        };
+        receiver.recv_timeout(pause).is_ok()
     }
 }
 

@@ -5,7 +5,7 @@ mod monitoring;
 
 use std::fs;
 
-use nix::sys::signal::Signal::{SIGINT, SIGKILL};
+use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
 use serde_json::Value;
 
 use crate::support::dblock::Dblock;
@@ -30,6 +30,7 @@ on_every_store!(
 );
 on_one_store!(
     the_history_is_followed,
+    a_script_can_follow_the_history_in_the_background,
     the_table_is_read_at_a_glance,
     the_table_ends_with_what_keeps_a_key_busy,
     draws_a_timeline,
@@ -247,6 +248,20 @@ fn the_history_is_followed(store: &TestStore) {
         one.signal(SIGINT);
         one.wait().code(0).quiet();
     }
+}
+
+fn a_script_can_follow_the_history_in_the_background(store: &TestStore) {
+    store.run("before").job("true").run().code(0);
+    // That is how a shell without job control starts a command with `&`.
+    let mut follow = store
+        .shell("trap '' INT; exec dblock history --follow")
+        .start();
+    follow.lines(1);
+    store.run("after").job("true").run().code(0);
+    let line = follow.lines(2).remove(1);
+    assert!(line.contains("\"after\""), "{line}");
+    follow.signal(SIGTERM);
+    follow.wait();
 }
 
 fn the_table_is_read_at_a_glance(store: &TestStore) {
