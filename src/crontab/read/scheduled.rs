@@ -1,6 +1,6 @@
 //! The jobs of a crontab that run with `--every`, each with all of its lines.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use super::command::random_delay;
@@ -101,30 +101,31 @@ pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>,
         .collect())
 }
 
-/// Returns a note on each scheduled job that [`expected`] leaves out because a shell has to expand its key
-/// or its schedule.
+/// Returns a note on each line with a scheduled job that [`expected`] leaves out: one whose key or schedule
+/// a shell expands, or one within a script.
 pub(crate) fn undeclarable(table: &Table<'_>) -> Vec<LineNote> {
-    let jobs = scheduled(table).unwrap_or_default();
-    let note = |ScheduledLine { job, locked, .. }: &ScheduledLine<'_>| {
-        let needs_shell = |option: &&str| locked.value(option).is_some_and(is_expanded_by_shell);
-        let option = ["key", "every"].into_iter().find(needs_shell)?;
-        Some(job.note(format!(
-            "this job is not declared, because its --{option} is known only when the line runs; \
-             the store learns of the job, and of a new time, at its next run"
-        )))
+    let jobs = expected(table).unwrap_or_default();
+    let declared: HashSet<usize> = jobs.into_iter().flat_map(|job| job.lines).collect();
+    let has_undeclared_job = |job: &&JobLine<'_>| {
+        let runs = job.command.split("dblock run").skip(1);
+        let options = runs.filter_map(|rest| rest.split(" -- ").next());
+        let count = options.filter(|text| text.contains("--every")).count();
+        count > usize::from(declared.contains(&job.line)) && matches!(times_of(job), Ok(Some(_)))
     };
-    Vec::from_iter(jobs.iter().filter_map(|lines| note(lines.first()?)))
-}
-
-fn is_expanded_by_shell(value: &str) -> bool {
-    value.contains(['$', '`'])
+    let note = |job: &JobLine<'_>| {
+        job.note(
+            "a job is not declared, because dblock cannot tell its --key and --every from the \
+             line; the store learns of it, and of a new time, at its next run",
+        )
+    };
+    Vec::from_iter(table.jobs.iter().filter(has_undeclared_job).map(note))
 }
 
 /// Returns `None` if the job's key or schedule is invalid, or known only when cron runs the line.
 fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<ExpectedJob<'a>> {
     let ScheduledLine { job, locked, .. } = lines.first()?;
     let key = locked.value("key")?;
-    if is_expanded_by_shell(key) {
+    if key.contains(['$', '`']) {
         return None;
     }
     let every = with_cron_zone(locked.value("every")?, job);

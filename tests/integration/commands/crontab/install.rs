@@ -252,18 +252,22 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
 
 #[test]
 fn a_job_that_cannot_be_declared_is_named() {
-    let host = Host::new(
+    let host = Host::new(&format!(
         "0 4 * * * dblock run --every '0 4 * * *' --key backup-$(hostname) -- /opt/backup.sh\n\
-         0 5 * * * dblock run --every \"$EVERY\" --key copy -- /opt/copy.sh\n",
-    );
+         0 5 * * * dblock run --every \"$EVERY\" --key copy -- /opt/copy.sh\n\
+         0 6 * * * sh -c 'dblock run --every 1d --key inner -- /opt/inner.sh'\n\
+         0 7 * * * {PROGRAM} run --every '0 7 * * *' --key poll -- /opt/poll.sh --every 5\n",
+    ));
     let remarks = [
-        "jobs declared: 0",
-        "line 1: this job is not declared, because its --key",
-        "line 2: this job is not declared, because its --every",
+        "declared: 1",
+        "ine 1: a job is not declared",
+        "ine 2: a job is not declared",
+        "ine 3: a job is not declared",
     ];
     host.install("--yes").code(0).says(&remarks);
     let declare = host.shell("crontab -l | dblock crontab --declare");
-    declare.run().code(0).says(&remarks);
+    let declared = declare.run().code(0).says(&remarks);
+    assert!(!declared.stderr.contains("line 4: a job"), "{declared:?}");
 }
 
 #[test]
