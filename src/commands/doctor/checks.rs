@@ -228,7 +228,8 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
                 some_of(&keys)
             )),
             "a job may not find the files that another has left on its host",
-            "if that host is up, check for a typo: compare the name with what hostname(1) prints there",
+            "if that host is up, check for a typo: compare the name with what hostname(1) prints there; \
+             a job that each host runs for itself needs --prefer ''",
         )
     };
     keys_by_host.into_iter().map(warning).collect()
