@@ -17,7 +17,7 @@ use self::files::{MemoryFile, OutageMark};
 use self::ledger_lock::LedgerLock;
 use self::ledgers::StoredLedger;
 use self::receiver::{Receiver, Undelivered};
-use super::listing::{FormerKeys, RowFilter, keys_in_use, survey_with_output};
+use super::listing::{FormerKeys, RowFilter, keys_in_use, read_runs, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::config::ConfigError;
@@ -200,10 +200,16 @@ impl Alert {
     ) -> Result<Overview, Error> {
         self.filter.former_keys = FormerKeys::FailedWithin(self.memory.unreported_time(now));
         self.filter.watched_keys = known.cloned().chain(self.memory.forgotten_keys()).collect();
-        let overview = survey_with_output(&mut self.session, &self.filter)?;
+        let mut overview = survey_with_output(&mut self.session, &self.filter)?;
         if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
             return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
+        }
+        if self.away_since.is_some() {
+            // The survey stops at a key's last success, which may follow a run that the outage has stopped.
+            let mut unscheduled = Vec::from_iter(overview.pasts.keys().cloned());
+            unscheduled.retain(|key| overview.schedule_of(key).is_none());
+            read_runs(&mut self.session, &unscheduled, &mut overview)?;
         }
         Ok(overview)
     }

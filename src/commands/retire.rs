@@ -62,7 +62,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if let Some(gap) = untold_gap {
         let times = missed_times(gap, clock::host_time());
         console.advise(&format_args!(
-            "no alert has said yet that it had no success {times}, and now none will"
+            "no alert will tell of its missed due times any more; most recently, it had no success {times}"
         ));
     }
     advise_of_run_in_progress(&mut session, key);

@@ -45,6 +45,8 @@ pub(crate) struct Past {
     pub failing_since: Option<StoreTime>,
     /// How many of those were interrupted.
     pub interruptions: u32,
+    /// The beginning and the end of the last run that could not keep its lease.
+    pub last_loss: Option<(StoreTime, StoreTime)>,
     /// When a host last gave up because the key was busy.
     pub refused_at: Option<StoreTime>,
     /// Whether a run used a slot other than the first.
@@ -83,6 +85,7 @@ impl Past {
         failures: 0,
         failing_since: None,
         interruptions: 0,
+        last_loss: None,
         refused_at: None,
         has_slots: false,
         old_host: None,
@@ -167,6 +170,10 @@ impl Past {
             failures: count(failed.len()),
             failing_since: failed.last().and_then(|entry| entry.end_time()),
             interruptions: count(failed.iter().filter(is_interrupted).count()),
+            last_loss: entries
+                .iter()
+                .rfind(|entry| entry.kind == Kind::Run && entry.ending.is_loss())
+                .and_then(|run| run.grant_time().zip(run.end_time())),
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
             old_host: old_host(entries),

@@ -35,7 +35,7 @@ pub(crate) struct Return<'a> {
     pub away_since: HostTime,
     /// The keys whose jobs it has kept from running, or has stopped.
     pub jobs: Vec<&'a str>,
-    /// Those of them that have no schedule. This may be the only message about their runs.
+    /// The keys without a schedule whose runs it has stopped. This may be the only message about those.
     pub unscheduled: Vec<&'a str>,
 }
 
@@ -53,9 +53,7 @@ impl Return<'_> {
         }
         if !self.unscheduled.is_empty() {
             let jobs = some_of(&self.unscheduled);
-            text += &format!(
-                ". The outage has stopped a run of {jobs}, which dblock will not start again"
-            );
+            text += &format!(". The outage has stopped a run of {jobs}");
         }
         AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
     }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::notice::KeyUpdate;
 use crate::health::facts::Facts;
+use crate::health::overview::Overview;
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
@@ -22,36 +24,47 @@ struct Incident {
     at: StoreTime,
     /// Whether the ledger has lost it in a restore.
     is_forgotten: bool,
+    /// Whether the job has had a schedule since then. Only `retire` removes that.
+    has_had_schedule: bool,
 }
 
 impl OpenIncidents {
     /// Follows the ledger. Only if a restore has just been noticed does a missing incident count as
     /// forgotten: otherwise another host has ended it.
-    pub(super) fn follow(&mut self, known: &BTreeMap<Key, LedgerEntry>, is_restore_new: bool) {
-        self.0.retain(|_, incident| {
+    pub(super) fn follow(
+        &mut self,
+        overview: &Overview,
+        known: &BTreeMap<Key, LedgerEntry>,
+        is_restore_new: bool,
+    ) {
+        self.0.retain(|key, incident| {
+            let key = Key::from_store(key.clone());
             incident.is_forgotten |= is_restore_new;
-            incident.is_forgotten
+            incident.has_had_schedule |= overview.schedule_of(&key).is_some();
+            let is_known = known.get(&key).is_some_and(|entry| entry.at >= incident.at);
+            incident.is_forgotten && !is_known
         });
         for (key, entry) in known {
-            self.note(key, entry);
+            self.open(key, entry);
         }
     }
 
-    /// Notes what the ledger has about a key.
-    pub(super) fn note(&mut self, key: &Key, entry: &LedgerEntry) {
-        let remembered = self.0.get(key.as_str());
-        let is_older = remembered.is_some_and(|it| it.is_forgotten && entry.at < it.at);
-        match &entry.trouble {
-            Some(trouble) => {
-                let incident = Incident {
-                    trouble: trouble.clone(),
-                    at: entry.at,
-                    is_forgotten: false,
-                };
-                self.0.insert(key.to_string(), incident);
-            }
-            None if is_older => {}
-            None => drop(self.0.remove(key.as_str())),
+    /// Notes what this host has told the receiver.
+    pub(super) fn note_told(&mut self, update: &KeyUpdate) {
+        if update.tells_of_recovery() {
+            self.0.remove(update.key.as_str());
+        }
+        self.open(&update.key, &update.entry);
+    }
+
+    fn open(&mut self, key: &Key, entry: &LedgerEntry) {
+        if let Some(trouble) = &entry.trouble {
+            let incident = Incident {
+                trouble: trouble.clone(),
+                at: entry.at,
+                ..Incident::default()
+            };
+            self.0.insert(key.to_string(), incident);
         }
     }
 
@@ -60,16 +73,23 @@ impl OpenIncidents {
         forgotten.map(|(key, _)| Key::from_store(key.clone()))
     }
 
-    /// Puts a forgotten incident back into a key's entry, once it can end. The store has also forgotten
-    /// the failures behind it, so only a later success or `resolve` shows that the job is well.
+    /// Puts a forgotten incident back into a key's entry, once it can end.
     pub(super) fn recall(&self, facts: Facts<'_>, mut entry: LedgerEntry) -> LedgerEntry {
         let incident = self.0.get(facts.key.as_str());
-        let succeeded_at = facts.success().map(|run| run.at);
-        let settled_at = succeeded_at.max(facts.resolution().map(|(at, _)| at));
-        if let Some(incident) = incident.filter(|it| it.is_forgotten && settled_at > Some(it.at)) {
+        if let Some(incident) = incident.filter(|it| it.is_forgotten && it.is_over(facts)) {
             entry.trouble = Some(incident.trouble.clone());
             entry.at = incident.at;
         }
         entry
+    }
+}
+
+impl Incident {
+    /// The store has also forgotten the failures behind it, so a job that merely looks well proves nothing.
+    fn is_over(&self, facts: Facts<'_>) -> bool {
+        let succeeded_at = facts.success().map(|run| run.at);
+        let resolved_at = facts.resolution().map(|(at, _)| at);
+        let is_retired = self.has_had_schedule && facts.schedule.is_none();
+        succeeded_at.max(resolved_at) > Some(self.at) || is_retired
     }
 }

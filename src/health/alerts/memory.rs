@@ -67,12 +67,12 @@ impl HostMemory {
                 .extend(seen.map(|seen| (key.to_string(), seen)));
         }
         self.incidents
-            .follow(known, self.last_restore() > known_restore);
+            .follow(overview, known, self.last_restore() > known_restore);
     }
 
     /// Notes what this line has just told its receiver.
     pub(crate) fn note_told(&mut self, update: &KeyUpdate) {
-        self.incidents.note(&update.key, &update.entry);
+        self.incidents.note_told(update);
     }
 
     /// Returns the keys that the receiver knows of, although its ledger may not.
@@ -100,7 +100,7 @@ impl HostMemory {
         self.outage.iter().flat_map(Outage::jobs).collect()
     }
 
-    /// Returns those of them that have no schedule, so that nothing makes up for their stopped runs.
+    /// Returns the keys without a schedule whose runs it has stopped. No due time shows that loss.
     pub(crate) fn unscheduled_jobs_of_outage(&self) -> Vec<&str> {
         self.outage.iter().flat_map(Outage::unscheduled).collect()
     }
@@ -134,7 +134,7 @@ mod tests {
             r#"{"last_report":1,"maintenance_end":2,"is_outage_planned":true,"#,
             r#""outage":{"last_seen":3,"noticed":4,"ended":5,"jobs":["a","b"],"unscheduled":["b"]},"#,
             r#""successes":{"a":{"at":6,"host":"web-1","last_miss":7,"lost_since":8}},"#,
-            r#""incidents":{"b":{"trouble":"FAILING","at":9,"is_forgotten":true}}}"#
+            r#""incidents":{"b":{"trouble":"FAILING","at":9,"is_forgotten":true,"has_had_schedule":true}}}"#
         );
         let memory: HostMemory = serde_json::from_str(text).expect("JSON");
         assert_eq!(serde_json::to_string(&memory).expect("JSON"), text);

@@ -128,6 +128,11 @@ impl KeyUpdate {
             && self.last_restart.is_none_or(is_untold_restart)
     }
 
+    pub(super) fn tells_of_recovery(&self) -> bool {
+        let mut notices = self.notices.iter();
+        notices.any(|notice| matches!(notice, Notice::Recovered { .. }))
+    }
+
     pub(crate) fn tells_of_suspicion(&self) -> bool {
         let mut notices = self.notices.iter();
         notices.any(|notice| matches!(notice, Notice::Suspected { .. }))

@@ -36,7 +36,7 @@ pub(super) struct Outage {
     ended: StoreTime,
     /// The keys whose jobs it has kept from running, or has stopped.
     jobs: BTreeSet<String>,
-    /// Those of them that have no schedule, apart from those of an earlier outage.
+    /// The keys without a schedule whose runs it has stopped. Those of an earlier outage have been told.
     unscheduled: BTreeSet<String>,
 }
 
@@ -62,9 +62,9 @@ impl Outage {
             let is_held_up = outage.lost_due_time(facts).is_some() && !overview.is_blocked(key);
             if (is_stopped || is_held_up) && !Ledger::is_key(key) {
                 outage.jobs.insert(key.to_string());
-                if facts.schedule.is_none() {
-                    outage.unscheduled.insert(key.to_string());
-                }
+            }
+            if was_well && outage.has_ended_an_unscheduled_run(facts) && !Ledger::is_key(key) {
+                outage.unscheduled.insert(key.to_string());
             }
         }
         outage
@@ -108,6 +108,19 @@ impl Outage {
             || recorded.is_some_and(|run| {
                 began_before_end(run.grant_time()) && run.end_time() >= Some(self.last_seen)
             })
+    }
+
+    /// Unlike [`Self::has_stopped_a_run`], this needs certainty: a holder that is only silent may yet
+    /// renew its lease. And it also finds a run that others have followed.
+    fn has_ended_an_unscheduled_run(&self, facts: Facts<'_>) -> bool {
+        let has_expired = |row: &Holder| {
+            row.kind == Kind::Run
+                && row.state == State::Expired
+                && row.grant_time().is_some_and(|at| at <= self.ended)
+        };
+        let overlaps = |(began, ended)| began <= self.ended && ended >= self.last_seen;
+        facts.schedule.is_none()
+            && (facts.rows.iter().any(has_expired) || facts.past.last_loss.is_some_and(overlaps))
     }
 
     /// Returns whether the outage is the reason for a diagnosis.

@@ -28,8 +28,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, receiver: &Key) {
     update.notices.push(Notice::Restarted { problem });
 
     // A receiver has one incident for each key, so the end of another trouble ends this one too.
-    let is_end = |notice: &Notice| matches!(notice, Notice::Recovered { .. });
-    if update.entry.trouble.is_none() && !update.notices.iter().any(is_end) {
+    if update.entry.trouble.is_none() && !update.tells_of_recovery() {
         let is_for_that_due_time = |at| at >= last.due.taken_as_store_time();
         update.notices.push(Notice::Recovered {
             resolution: None,

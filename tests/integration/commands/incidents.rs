@@ -285,20 +285,56 @@ fn an_incident_that_a_restore_has_forgotten_ends_once_with_the_next_success() {
 }
 
 #[test]
-fn the_end_of_an_outage_names_a_stopped_run_that_gc_has_cleared_away() {
+fn resolve_and_retire_each_end_a_forgotten_incident_once() {
+    for command in ["resolve early --reason done", "retire early"] {
+        let site = Site::new();
+        let early = |job| {
+            site.0
+                .dblock(&format!("run --key early --every '0 1 * * *' {job}"))
+        };
+        site.0.at("01-04 01:00");
+        early("true").code(0);
+        site.run("01-04 01:00", "--every '0 1 * * *'");
+        site.dump();
+        site.run("01-05 01:00", "--every '0 1 * * *'");
+        early("false").code(1);
+        site.only("01-05 01:05", "trouble critical early");
+        site.restore();
+        assert_eq!(site.kinds("01-05 01:10"), NOTHING);
+        site.0.at("01-05 02:01").dblock(command).code(0);
+        site.0.dblock("resolve job --reason 'it had run'").code(0);
+        site.only("01-05 02:05", "recovered info early");
+        assert_eq!(site.kinds("01-05 02:10"), NOTHING);
+    }
+}
+
+/// Returns the message about the end of an outage, in which a run without a schedule could not renew its lease.
+fn end_of_outage_after(change_to_lease: &str, command: &str) -> String {
     let site = Site::new();
     assert_eq!(site.kinds("01-04 01:00"), NOTHING);
-    site.0.dblock("acquire --key plain --ttl 1m").code(0);
-    // A run that has lost the store leaves such a lease behind.
-    site.0
-        .store
-        .query("UPDATE dblock_lock SET kind='run', expire_at=1 WHERE lock_key='plain'");
+    site.0.dblock("acquire --key plain --ttl 10m").code(0);
+    site.0.store.query(&format!(
+        "UPDATE dblock_lock SET kind='run', {change_to_lease} WHERE lock_key='plain'"
+    ));
     site.take_store_away();
     site.only("01-04 01:05", "store-down critical");
     site.restore();
-    site.0.at("01-04 01:20").dblock("gc").code(0);
-    let end = site.only("01-04 01:21", "store-up info");
-    assert_says(&end.summary, &["has stopped a run of plain"], &["due time"]);
+    site.0.at("01-04 01:20").dblock(command).code(0);
+    site.only("01-04 01:21", "store-up info").summary
+}
+
+#[test]
+fn the_end_of_an_outage_names_a_stopped_run_whose_lease_has_been_cleared_away() {
+    for command in ["gc", "run --key plain true"] {
+        let summary = end_of_outage_after("expire_at=1", command);
+        assert_says(&summary, &["has stopped a run of plain"], &["due time"]);
+    }
+}
+
+#[test]
+fn the_end_of_an_outage_calls_no_run_stopped_that_may_yet_renew_its_lease() {
+    let summary = end_of_outage_after("ttl_ms=100*ttl_ms", "gc");
+    assert_says(&summary, &["held up plain"], &["stopped"]);
 }
 
 #[test]
