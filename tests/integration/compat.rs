@@ -169,3 +169,7 @@ mod beside_c54d5ca {
 mod beside_0bf6ab7 {
     beside_with_every_feature!("0bf6ab7");
 }
+
+mod beside_31c9890 {
+    beside_with_every_feature!("31c9890");
+}

@@ -28,7 +28,9 @@ use allowed::Allowed;
 use case::Case;
 use trial::Trial;
 
-const RELEASES: [&str; 5] = ["b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7"];
+const RELEASES: [&str; 6] = [
+    "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890",
+];
 
 /// More than there are processors, because many cases wait for time to pass.
 const THREADS: usize = 8;
