@@ -51,6 +51,9 @@ pub(crate) struct RunOptions {
     /// Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s
     #[arg(long, value_name = "CMD", help_heading = "Job")]
     pub on_failure: Option<OsString>,
+    /// Run CMD with /bin/sh after the job has succeeded on this host, for at most 10s
+    #[arg(long, value_name = "CMD", help_heading = "Job")]
+    pub on_success: Option<OsString>,
     /// If the job fails, keep the last 4 KiB of its output in the history, where other users can read it
     #[arg(long, help_heading = "Job")]
     pub keep_output: bool,

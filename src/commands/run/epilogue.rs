@@ -29,6 +29,7 @@ pub(super) struct Epilogue {
     pub on_busy: Option<OsString>,
     pub on_lost: Option<OsString>,
     pub on_failure: Option<OsString>,
+    pub on_success: Option<OsString>,
     /// The variables that neither the job nor a hook may see.
     pub hidden: &'static [&'static str],
 }
@@ -37,6 +38,7 @@ pub(super) enum Hook {
     Busy,
     Lost,
     Failure,
+    Success,
 }
 
 impl Epilogue {
@@ -133,6 +135,7 @@ impl Epilogue {
             Hook::Busy => ("--on-busy", &self.on_busy),
             Hook::Lost => ("--on-lost", &self.on_lost),
             Hook::Failure => ("--on-failure", &self.on_failure),
+            Hook::Success => ("--on-success", &self.on_success),
         };
         let command = command.as_ref()?;
         variables.extend([

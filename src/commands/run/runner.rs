@@ -21,7 +21,7 @@ use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
-use crate::lease::events::Incoming;
+use crate::lease::events::{Events, Incoming};
 use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
 use crate::output;
 use crate::records::Condition;
@@ -150,22 +150,20 @@ impl<'a> Runner<'a> {
         let mut written = report(&verdict);
         epilogue.write_report(&written, console);
 
+        let run_hook = |hook, reason: Option<&str>, events: &mut Events| {
+            let mut variables = grant_variables(grant);
+            variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
+            variables.extend(due.variables());
+            let outcome = verdict.ending.as_str();
+            epilogue.run_hook(hook, (outcome, reason), variables, console, Some(events));
+        };
         if !verdict.succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
             if let (Outcome::Ended(ended), None) = (&outcome, &verdict.reason) {
                 written.reason = Some(format!("the job under \"{}\" failed: {ended}", grant.key));
             }
             let is_lost = matches!(outcome, Outcome::Lost(..));
             let hook = if is_lost { Hook::Lost } else { Hook::Failure };
-            let mut variables = grant_variables(grant);
-            variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
-            variables.extend(due.variables());
-            epilogue.run_hook(
-                hook,
-                (written.outcome, written.reason.as_deref()),
-                variables,
-                console,
-                Some(events),
-            );
+            run_hook(hook, written.reason.as_deref(), events);
         }
 
         // After a stopped job dblock exits at once: the output arrives without it.
@@ -177,6 +175,11 @@ impl<'a> Runner<'a> {
         let verdict = ended.with_loss(delivery.loss());
         if verdict.exit.status() != written.status {
             epilogue.write_report(&report(&verdict), console);
+        }
+        // This hook comes last, because only now is it certain that the run has not failed.
+        if verdict.succeeded {
+            let reason = format!("the job under \"{}\" succeeded", grant.key);
+            run_hook(Hook::Success, Some(&reason), events);
         }
         Ok(verdict.exit)
     }

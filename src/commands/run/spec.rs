@@ -51,6 +51,7 @@ impl RunSpec {
             args.report.as_ref().map(|_| "--report"),
             args.on_lost.as_ref().map(|_| "--on-lost"),
             args.on_failure.as_ref().map(|_| "--on-failure"),
+            args.on_success.as_ref().map(|_| "--on-success"),
         ];
         let once = args.once.then_some(Condition::Once);
         let order = args.order.map(Condition::Order);
@@ -86,6 +87,7 @@ impl RunSpec {
                 on_busy: args.on_busy.clone(),
                 on_lost: args.on_lost.clone(),
                 on_failure: args.on_failure.clone(),
+                on_success: args.on_success.clone(),
                 hidden: if args.pass_credentials {
                     &[]
                 } else {
