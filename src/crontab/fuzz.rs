@@ -1,7 +1,7 @@
 //! Fuzzing of crontabs: a conversion is stable, and changes no other line.
 
 use super::tests::{FakeHost, OPTIONS, converted};
-use super::{Answers, ConvertOptions, Mode, Table, check, propose, review, undo};
+use super::{Answers, ConvertOptions, Mode, Table, advice, check, propose, review, undo};
 use crate::fuzz;
 
 #[test]
@@ -11,6 +11,7 @@ fn crontabs() {
         "@daily /opt/job.sh%input\n# dblock: --tries 2\n5~9 * * * * sleep $((RANDOM\\%9)); x\n",
         "0 9 1-7 * * root [ $(date +\\%u) = 7 ] && y\n* * * * * root dblock run -k k --every 1h z\n",
         "#Ansible: a\n* * * * * cd /srv; php artisan schedule:run\n@daily x | grep -v y\n",
+        "0 1 * * * (cd / && ./a &>l) | b || c $?; if d; then e; fi &\n@daily ./a && curl u\n",
     ];
     let words = "%|\\%|#|&&|;|`|$(|)|${|~|=|-|@reboot|# dblock: skip\n|dblock run |CRON_TZ=UTC\n";
     fuzz::text(1500, &samples, words, |text| {
@@ -26,6 +27,8 @@ fn crontabs() {
         };
         let twice = converted(&once.text, Some(table.format)).expect("its own output");
         assert_eq!(twice.text, once.text);
+        let new = Table::read(&once.text, Some(table.format), &FakeHost).expect("its own output");
+        advice(&new, &FakeHost);
         assert_eq!(once.text.lines().count(), text.lines().count());
         true
     });

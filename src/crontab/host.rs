@@ -7,6 +7,9 @@ use super::read::table::NameLookup;
 pub(crate) trait CronHost: NameLookup {
     fn name(&self) -> &str;
 
+    /// Returns whether a shell is dash, as /bin/sh is on Debian.
+    fn is_dash(&self, shell: &str, path: &str) -> bool;
+
     /// Returns the beginning of a text file that a line of this user names, who has this `PATH`.
     /// `None` is the user who asks.
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String>;

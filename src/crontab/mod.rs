@@ -25,11 +25,12 @@ mod read;
 mod tests;
 mod write;
 
-pub(crate) use ask::additions::Addition;
+pub(crate) use ask::additions::{Addition, AlertOffer};
 pub(crate) use ask::answers::{Answers, Draft};
 pub(crate) use ask::changes::{ChangedLine, changed_lines};
 pub(crate) use ask::proposals::{Proposal, propose};
 pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
+pub(crate) use check::advice::{Advice, advice};
 pub(crate) use check::flocks::shared_flocks;
 pub(crate) use check::mistakes::check;
 pub(crate) use check::review::{missing_settings, review};

@@ -1,3 +1,4 @@
+mod advice;
 mod corrections;
 mod install;
 mod proportion;
@@ -42,6 +43,10 @@ impl NameLookup for FakeHost {
 impl CronHost for FakeHost {
     fn name(&self) -> &str {
         "web-1.example"
+    }
+
+    fn is_dash(&self, shell: &str, _: &str) -> bool {
+        ["sh", "/bin/sh"].contains(&shell)
     }
 
     fn read_script(&self, file: &str, _: Option<&str>, _: &str) -> Option<String> {

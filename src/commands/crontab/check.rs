@@ -5,7 +5,7 @@ use anyhow::Error;
 use super::input::Input;
 use super::machine::Machine;
 use crate::cli::CrontabArgs;
-use crate::crontab;
+use crate::crontab::{self, Advice};
 use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
 
@@ -16,24 +16,27 @@ pub(super) fn check(
 ) -> Result<Exit, Error> {
     let machine = Machine::new(&args.store);
     let mut problems = Vec::new();
-    let mut mentions = Vec::new();
+    let mut warnings = Vec::new();
     match input.table(args, &machine) {
         Ok(table) => {
             problems = crontab::check(&table, &machine);
-            mentions = crontab::review(&table, &machine);
+            warnings = crontab::review(&table, &machine);
+            if args.strict {
+                problems.append(&mut warnings);
+            }
+            let advice = crontab::advice(&table, &machine);
+            warnings.extend(advice.iter().map(Advice::in_one_line));
         }
         Err(problem) => problems.push(problem),
     }
-    if args.strict {
-        problems.append(&mut mentions);
-        problems.sort_by_key(|note| note.line);
-    }
+    problems.sort_by_key(|note| note.line);
+    warnings.sort_by_key(|note| note.line);
     // Cron would mail them after each check that has passed.
-    if problems.is_empty() && !output::is_attended() && !console.verbose {
-        mentions.clear();
-    }
-    for mention in &mentions {
-        console.notice(&input.describe(mention));
+    let hides_warnings = problems.is_empty() && !output::is_attended() && !console.verbose;
+    if !hides_warnings {
+        for warning in &warnings {
+            console.notice(&input.describe(warning));
+        }
     }
     for problem in &problems {
         output::print(&(output::plain(&input.describe(problem)) + "\n"))?;
@@ -44,6 +47,13 @@ pub(super) fn check(
     if !args.store.quiet {
         // If this is piped into crontab(1) by mistake, an empty output would be installed.
         output::print("no problems\n")?;
+        match warnings.len() {
+            1 if hides_warnings => output::print("1 warning; add --verbose to see it\n")?,
+            count @ 2.. if hides_warnings => {
+                output::print(&format!("{count} warnings; add --verbose to see them\n"))?;
+            }
+            _ => {}
+        }
     }
     Ok(Exit::SUCCESS)
 }

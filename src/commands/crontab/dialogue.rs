@@ -179,10 +179,39 @@ impl Dialogue {
     }
 
     /// Returns whether the crontab shall get a line for `dblock alert`.
-    pub(super) fn wants_alerts(self) -> Result<bool, Error> {
+    pub(super) fn wants_alerts(self, can_send_mail: bool) -> Result<bool, Error> {
         self.gap();
         self.say("with a line for 'dblock alert', cron mails you when a job fails or is missed");
+        if !can_send_mail {
+            self.say(
+                "but this host has no sendmail, so its cron cannot send mail yet; install one, or give \
+                 the line a --command that sends the messages: see 'man dblock-alert'",
+            );
+        }
         self.choose("Add that line?", [("yes", true), ("no", false)])
+    }
+
+    /// Says why the crontab gets no line for `dblock alert`.
+    pub(super) fn explain_empty_mailto(self) {
+        self.gap();
+        self.say("MAILTO is empty, so cron mails nothing, and a line for 'dblock alert' would reach nobody");
+        self.say(
+            "to hear when a job fails or is missed, add the line '*/5 * * * * dblock alert' with \
+             MAILTO=ADDRESS above it, or with a --command that sends the messages: see 'man dblock-alert'",
+        );
+    }
+
+    /// Shows a warning, and the entry that it introduces. That is not wrapped, so that it can be copied.
+    pub(super) fn advise(self, warning: &str, entry: Option<&str>) {
+        self.gap();
+        match entry {
+            None => self.say(warning),
+            Some(entry) if self.is_on_screen() => {
+                output::paragraph(sentence(warning).trim_end_matches('.'), 0);
+                output::explain(&format!("    {}\n", output::plain(entry)));
+            }
+            Some(entry) => self.say(&format!("{warning} {entry}")),
+        }
     }
 
     /// Shows a line that will be added.

@@ -131,6 +131,12 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
         let flocks = crontab::shared_flocks(edited, |line| line).into_iter();
         lines.extend(flocks.map(|note| format!("warning: {}", input.describe(&note))));
     }
+    if let Ok(edited) = &edited
+        && !args.undo
+    {
+        let advice = crontab::advice(edited, &machine).into_iter();
+        lines.extend(advice.map(|it| format!("warning: {}", input.describe(&it.in_one_line()))));
+    }
     if args.declare {
         let edited = edited.as_ref().map_err(|note| input.invalid(note))?;
         lines.extend(declare_jobs(session, args, input, edited, &machine)?);

@@ -7,13 +7,14 @@ use anyhow::Error;
 use super::declare;
 use super::dialogue::Dialogue;
 use super::input::Input;
-use super::machine::Machine;
+use super::machine::{self, Machine};
 use super::options::{options, program};
 use super::survey::{Stores, Survey};
 use crate::cli::CrontabArgs;
 use crate::config::ConfigError;
 use crate::crontab::{
-    self, Addition, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob, KeyDoubt, Mode,
+    self, Addition, AlertOffer, Answers, ConvertOptions, CronHost as _, Draft, ExpectedJob,
+    KeyDoubt, Mode,
 };
 use crate::crontab::{Placement, Proposal, Table};
 use crate::output::text::some_of;
@@ -346,12 +347,16 @@ impl Installer<'_> {
             let host = replies.get(|it| &mut it.prefer, ask)?;
             additions.extend(converted.line_to_prefer(&host).filter(|_| !host.is_empty()));
         }
-        if let Some(line) = converted
-            .line_to_alert()
-            .filter(|_| !is_further_job || earlier.alert != Some(false))
-            && replies.get(|it| &mut it.alert, || self.dialogue.wants_alerts())?
-        {
-            additions.push(line);
+        let has_declined_alerts = is_further_job && earlier.alert == Some(false);
+        match converted.line_to_alert().filter(|_| !has_declined_alerts) {
+            Some(AlertOffer::Line(line)) => {
+                let ask = || self.dialogue.wants_alerts(machine::can_send_mail());
+                if replies.get(|it| &mut it.alert, ask)? {
+                    additions.push(line);
+                }
+            }
+            Some(AlertOffer::WouldReachNobody) => self.dialogue.explain_empty_mailto(),
+            None => {}
         }
         Ok(additions)
     }
@@ -430,8 +435,8 @@ impl Installer<'_> {
         Ok(Some(key?.clone()))
     }
 
-    /// Shows what `--check` would fail for, and which jobs no longer keep out of each other's way. Neither
-    /// stops the installation.
+    /// Shows what `--check` would fail for or advise, and which jobs no longer keep out of each other's
+    /// way. None of that stops the installation.
     fn warn_of_mistakes(&self, draft: &Draft) -> Result<(), Error> {
         let table = self.read(&draft.text)?;
         let mut notes = crontab::check(&table, self.machine);
@@ -449,6 +454,11 @@ impl Installer<'_> {
         for note in &notes {
             self.dialogue
                 .say(&format!("warning: {}", self.input.describe(note)));
+        }
+        for mut advice in crontab::advice(&table, self.machine) {
+            advice.note.line = draft.original_line(advice.note.line);
+            let warning = format!("warning: {}", self.input.describe(&advice.note));
+            self.dialogue.advise(&warning, advice.entry.as_deref());
         }
         Ok(())
     }

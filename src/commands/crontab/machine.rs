@@ -10,7 +10,7 @@ use nix::unistd::{User, geteuid, getgrouplist};
 
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::config::{self, ConfigError, Sources};
-use crate::crontab::{self, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
+use crate::crontab::{self, Advice, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
 use crate::job::child;
 use crate::store::{self, Requirement};
 
@@ -71,7 +71,16 @@ impl Machine {
             Format::User
         };
         match Table::read(&text, Some(format), self) {
-            Ok(table) => [crontab::check(&table, self), crontab::review(&table, self)].concat(),
+            Ok(table) => {
+                let mut notes =
+                    [crontab::check(&table, self), crontab::review(&table, self)].concat();
+                notes.extend(
+                    crontab::advice(&table, self)
+                        .iter()
+                        .map(Advice::in_one_line),
+                );
+                notes
+            }
             Err(problem) => vec![problem],
         }
     }
@@ -124,6 +133,11 @@ pub(super) fn has_busybox() -> bool {
     fs::canonicalize("/usr/sbin/crond").is_ok_and(|path| path.ends_with("busybox"))
 }
 
+/// Returns whether the machine has the program to which cron gives its mail.
+pub(super) fn can_send_mail() -> bool {
+    search_path("sendmail", "/usr/sbin:/usr/lib:/usr/bin").is_some()
+}
+
 fn is_program(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|metadata| metadata.is_file() && metadata.mode() & 0o111 != 0)
 }
@@ -153,6 +167,11 @@ impl NameLookup for Machine {
 impl CronHost for Machine {
     fn name(&self) -> &str {
         &self.name
+    }
+
+    fn is_dash(&self, shell: &str, path: &str) -> bool {
+        let file = self.locate_script(shell, None, path);
+        file.is_some_and(|file| fs::canonicalize(file).is_ok_and(|real| real.ends_with("dash")))
     }
 
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String> {

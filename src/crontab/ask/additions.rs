@@ -1,18 +1,24 @@
 //! The lines that `--install` offers to add to a converted crontab.
 
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::read::arguments::position_of_dblock;
+use crate::crontab::read::alert::{has_empty_mailto, mentions_alert};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::table::Table;
-
-const PREFER: &str = "DBLOCK_PREFER";
+use crate::crontab::read::variables::PREFER;
 
 /// A new line.
 pub(crate) struct Addition {
     pub text: String,
     /// How many of the crontab's lines come before it.
     after: usize,
+}
+
+/// What can be done for a crontab that lacks `dblock alert`.
+pub(crate) enum AlertOffer {
+    Line(Addition),
+    /// `MAILTO` is empty where the line would stand.
+    WouldReachNobody,
 }
 
 impl Table<'_> {
@@ -37,27 +43,26 @@ impl Table<'_> {
 
     /// Returns the line for `dblock alert`, unless the crontab has one. It follows the last job that a
     /// conversion may have written, so that it has that job's user, variables and store.
-    pub(crate) fn line_to_alert(&self) -> Option<Addition> {
-        let is_alert = |job: &JobLine<'_>| {
-            let command = position_of_dblock(&job.tokens).and_then(|at| job.tokens.get(at + 1));
-            command.is_some_and(|word| word.text == "alert") || job.command.contains("dblock alert")
-        };
-        if self.jobs.iter().any(is_alert) {
+    pub(crate) fn line_to_alert(&self) -> Option<AlertOffer> {
+        if self.jobs.iter().any(mentions_alert) {
             return None;
         }
         let (job, locked) = self
             .scheduled_lines()
             .filter(|(job, _)| job.marker.is_none())
             .last()?;
+        if has_empty_mailto(job) {
+            return Some(AlertOffer::WouldReachNobody);
+        }
         let mut words = vec!["*/5 * * * *".to_owned()];
         words.extend(job.user.map(str::to_owned));
         words.extend([job.written(locked.program), "alert"].map(str::to_owned));
         let of_store = locked.options.iter().filter(|option| option.is_connection);
         words.extend(of_store.map(|option| option.alone(job.command)));
-        Some(Addition {
+        Some(AlertOffer::Line(Addition {
             text: words.join(" "),
             after: job.line,
-        })
+        }))
     }
 
     /// Returns the text with these lines added.

@@ -3,9 +3,11 @@
 //! | file | contents |
 //! |---|---|
 //! | `mistakes.rs` | what makes `--check` fail |
-//! | `review.rs` | what it only mentions |
+//! | `review.rs` | what it only mentions, unless it has `--strict` |
+//! | `advice.rs` | what it only mentions, even then |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
 
+pub(super) mod advice;
 pub(super) mod flocks;
 pub(super) mod mistakes;
 pub(super) mod review;

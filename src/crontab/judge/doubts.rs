@@ -11,6 +11,10 @@ use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 
+/// Programs whose status 1 is an answer, and no failure.
+pub(in crate::crontab) const FILTERS: [&str; 6] =
+    ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
     /// It looks after this part of its host.
@@ -118,7 +122,7 @@ fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     })
 }
 
-fn is_test(step: &ShellStep) -> bool {
+pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
     const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
     const ROLES: &str = "is leader master primary";
     let mut words = step.program().split(['-', '_', '.']);
@@ -168,6 +172,5 @@ fn has_dated_release(job: &JobLine<'_>) -> bool {
 
 fn final_filter(steps: &[ShellStep]) -> Option<&'static str> {
     let last = steps.last().filter(|last| last.operator_after != "&")?;
-    let filters = ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
-    filters.into_iter().find(|name| *name == last.program())
+    FILTERS.into_iter().find(|name| *name == last.program())
 }

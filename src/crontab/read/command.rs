@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::job_line::JobLine;
 use super::shell::{self, ShellToken, TokenKind, quoted, unquoted};
 use super::steps::is_among;
+use super::syntax::span_of;
 
 /// Commands that only a shell has, or that it has in a version of its own.
 const BUILT_IN: &str = "! . : alias builtin case cd command declare echo eval exec exit export for \
@@ -66,14 +67,19 @@ fn greatest_value(term: &str) -> u64 {
     }
 }
 
-/// Returns whether dblock can start a command without a shell, to judge by its text.
+/// Returns whether dblock can start a part of a job's command without a shell, to judge by its text.
 pub(in crate::crontab) fn is_plain(job: &JobLine<'_>, tokens: &[ShellToken]) -> bool {
+    are_plain_words(tokens)
+        && job.cut.is_none()
+        // Otherwise, undoing the conversion would remove a shell that has always been there.
+        && script_of_conversion(job, &job.command[span_of(tokens)]).is_none()
+}
+
+/// Returns whether a shell would only start a program with these words.
+pub(in crate::crontab) fn are_plain_words(tokens: &[ShellToken]) -> bool {
     tokens.iter().all(|token| token.kind == TokenKind::Literal)
         && !tokens[0].is_assignment()
         && !is_built_in(&tokens[0].text)
-        && job.cut.is_none()
-        // Otherwise, undoing the conversion would remove a shell that has always been there.
-        && script(job, tokens).is_none()
 }
 
 /// Returns `SHELL -c '…'` for the command that `tokens` end.
@@ -100,13 +106,29 @@ pub(in crate::crontab) fn in_background(job: &JobLine<'_>) -> String {
     }
 }
 
+/// Returns `FIRST && SECOND`, with brackets where they are needed.
+pub(in crate::crontab) fn one_after_the_other(first: &str, second: &str) -> String {
+    let as_one_command = |command: &str| {
+        let tokens = shell::tokens(command).unwrap_or_default();
+        if tokens.iter().any(|token| token.is(&[";", "&", "||"])) {
+            format!("( {command} )")
+        } else {
+            command.to_owned()
+        }
+    };
+    if second.trim().is_empty() {
+        return first.to_owned();
+    }
+    format!("{} && {}", as_one_command(first), as_one_command(second))
+}
+
 pub(in crate::crontab) fn is_built_in(name: &str) -> bool {
     is_among(BUILT_IN, name)
 }
 
 /// Returns the command that a conversion has put under the lock as these words.
 pub(in crate::crontab) fn original(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
-    let Some(script) = script(job, tokens) else {
+    let Some(script) = script_of_conversion(job, &job.command[span_of(tokens)]) else {
         return job.command[tokens[0].span.start..].to_owned();
     };
     restore_date_test(&script).unwrap_or(script)
@@ -125,14 +147,15 @@ fn shell_word(job: &JobLine<'_>) -> String {
 }
 
 /// Returns the script of `SHELL -c '…'`.
-fn script(job: &JobLine<'_>, tokens: &[ShellToken]) -> Option<String> {
-    let [shell, option, script] = tokens else {
+pub(in crate::crontab) fn script_of_conversion(job: &JobLine<'_>, command: &str) -> Option<String> {
+    let [shell, option, script] = &shell::tokens(command)?[..] else {
         return None;
     };
-    if job.written(shell) != shell_word(job) || job.written(option) != "-c" {
+    let written = |token: &ShellToken| &command[token.span.clone()];
+    if written(shell) != shell_word(job) || written(option) != "-c" {
         return None;
     }
-    unquoted(job.written(script))
+    unquoted(written(script))
 }
 
 /// Returns the position of the operator in `[ $(date …) = … ] && JOB`.
@@ -154,7 +177,7 @@ pub(in crate::crontab) fn date_test(tokens: &[ShellToken]) -> Option<usize> {
 }
 
 /// Returns whether a simple command only prepares for the next one, or decides whether it runs.
-pub(super) fn is_preparation(command: &[ShellToken]) -> bool {
+pub(in crate::crontab) fn is_preparation(command: &[ShellToken]) -> bool {
     const NAMES: &str = "cd test [ [[ sleep . source export set umask ulimit mkdir true : if then ! \
          command pgrep mountpoint";
     let mut words = command.iter().skip_while(|word| word.is_assignment());

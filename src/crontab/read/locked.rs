@@ -13,6 +13,11 @@ pub(in crate::crontab) fn mentions_dblock(job: &JobLine<'_>) -> bool {
     position_of_dblock(&job.tokens).is_some() || job.command.contains("dblock run ")
 }
 
+/// Returns whether a command starts `dblock run`, if only within a script.
+pub(in crate::crontab) fn runs_job(job: &JobLine<'_>) -> bool {
+    Locked::of(job).is_some() || job.command.contains("dblock run ")
+}
+
 /// The parts of a command that starts `dblock run`.
 #[derive(Debug)]
 pub(in crate::crontab) struct Locked<'a> {
@@ -108,9 +113,12 @@ impl<'a> Locked<'a> {
             .unprotected_before()
             .or_else(|| self.unprotected_after())?;
         let operator = job.written(operator);
+        // Without pipefail, dblock would take the status of the pipe's last command for the job's.
+        let has_pipe = job.tokens.iter().any(|token| token.is(&["|", "|&"]));
+        let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
         Some(job.note(format!(
             "the {operator} is outside the lock, so it acts on every host; put the whole command \
-             into sh -c '…' after --"
+             into {shell} -c '…' after --"
         )))
     }
 

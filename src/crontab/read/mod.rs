@@ -4,13 +4,15 @@
 //! |---|---|
 //! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
 //! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
-//! | `shell.rs`, `steps.rs` | the words and operators of a command; the programs that it starts |
+//! | `shell.rs`, `syntax.rs`, `steps.rs` | the words and operators of a command; its structure; the programs that it starts |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
 //! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
 //! | `arguments.rs`, `directives.rs` | the options in such a line, and those in its comment |
 //! | `scheduled.rs` | all lines of a job that has `--every` |
+//! | `alert.rs` | a line that starts `dblock alert` |
 
+pub(super) mod alert;
 pub(super) mod arguments;
 pub(super) mod command;
 pub(super) mod comments;
@@ -23,6 +25,7 @@ pub(super) mod passwords;
 pub(super) mod scheduled;
 pub(super) mod shell;
 pub(super) mod steps;
+pub(super) mod syntax;
 pub(super) mod table;
 pub(super) mod times;
-mod variables;
+pub(super) mod variables;

@@ -29,16 +29,16 @@ pub(in crate::crontab) enum TokenKind {
 }
 
 impl ShellToken {
-    pub(super) fn is_word(&self) -> bool {
+    pub(in crate::crontab) fn is_word(&self) -> bool {
         matches!(self.kind, TokenKind::Literal | TokenKind::Expanded)
     }
 
-    pub(super) fn is_control(&self) -> bool {
+    pub(in crate::crontab) fn is_control(&self) -> bool {
         self.kind == TokenKind::Control
     }
 
     /// Returns whether it is one of these control operators.
-    pub(super) fn is(&self, operators: &[&str]) -> bool {
+    pub(in crate::crontab) fn is(&self, operators: &[&str]) -> bool {
         self.is_control() && operators.contains(&&*self.text)
     }
 
@@ -52,7 +52,7 @@ impl ShellToken {
         self.kind == TokenKind::Expanded && self.text.contains(['$', '`', '{'])
     }
 
-    pub(super) fn is_assignment(&self) -> bool {
+    pub(in crate::crontab) fn is_assignment(&self) -> bool {
         let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         self.text
             .split_once('=')
@@ -137,10 +137,41 @@ pub(in crate::crontab) fn quoted(text: &str) -> String {
 }
 
 /// Returns the text that [`quoted`] turns into `word`, if there is one.
-pub(super) fn unquoted(word: &str) -> Option<String> {
+pub(in crate::crontab) fn unquoted(word: &str) -> Option<String> {
     let text = word
         .strip_prefix('\'')?
         .strip_suffix('\'')?
         .replace("'\"'\"'", "'");
     (quoted(&text) == word).then_some(text)
+}
+
+/// Returns a word, as it is written, with a variable in place of each `$?` that the shell expands.
+pub(in crate::crontab) fn with_variable_for_status(word: &str, variable: &str) -> String {
+    let mut result = String::new();
+    let mut quote = None;
+    let mut rest = word;
+    while let Some(letter) = rest.chars().next() {
+        let after_status = rest.strip_prefix("$?").or(rest.strip_prefix("${?}"));
+        if let Some(after) = after_status.filter(|_| quote != Some('\'')) {
+            if after.starts_with(|next: char| next.is_alphanumeric() || next == '_') {
+                result += &format!("${{{variable}}}");
+            } else {
+                result += &format!("${variable}");
+            }
+            rest = after;
+            continue;
+        }
+        let mut length = letter.len_utf8();
+        match (quote, letter) {
+            (None, '\'' | '"') => quote = Some(letter),
+            (Some(open), _) if open == letter => quote = None,
+            (None | Some('"'), '\\') => {
+                length += rest[1..].chars().next().map_or(0, char::len_utf8)
+            }
+            _ => {}
+        }
+        result += &rest[..length];
+        rest = &rest[length..];
+    }
+    result
 }

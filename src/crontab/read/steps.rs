@@ -182,6 +182,54 @@ pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     steps
 }
 
+/// A command of the form `SHELL OPTIONS -c SCRIPT`.
+pub(in crate::crontab) struct ShellCall {
+    pub program: ShellToken,
+    /// The words between the program and the script.
+    options: Vec<ShellToken>,
+    pub script: ShellToken,
+}
+
+impl ShellCall {
+    /// Returns whether the program is a shell, and not one such as su that starts a shell.
+    pub(in crate::crontab) fn is_shell(&self) -> bool {
+        !is_among(WITH_OPERAND, self.program.file_name())
+    }
+
+    /// Returns whether the shell gets an option such as `-e`, perhaps among other letters.
+    pub(in crate::crontab) fn has_flag(&self, letter: char) -> bool {
+        let has_it = |word: &ShellToken| is_short_option(word) && word.text.contains(letter);
+        self.is_shell() && self.options.iter().any(has_it)
+    }
+
+    /// Returns whether the shell gets `-o NAME`.
+    pub(in crate::crontab) fn has_option(&self, name: &str) -> bool {
+        self.options.iter().any(|word| word.text == name)
+    }
+}
+
+/// Returns the parts of a simple command that gives a script to a shell, perhaps behind launchers.
+pub(in crate::crontab) fn shell_call(command: &[ShellToken]) -> Option<ShellCall> {
+    let words = without_redirections(command);
+    let words = without_launchers(&words);
+    let [program, options @ .., script] = words else {
+        return None;
+    };
+    let is_named_option =
+        |at: usize| at > 0 && is_short_option(&words[at - 1]) && words[at - 1].text.ends_with('o');
+    let other_words = (0..words.len()).filter(|at| !is_named_option(*at));
+    script_of(&Vec::from_iter(other_words.map(|at| words[at].clone())))?;
+    Some(ShellCall {
+        program: program.clone(),
+        options: options.to_vec(),
+        script: script.clone(),
+    })
+}
+
+fn is_short_option(word: &ShellToken) -> bool {
+    word.text.starts_with('-') && !word.text.starts_with("--")
+}
+
 /// Returns the files that a command locks with flock(1), also within a script.
 pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
     fn collect(tokens: &[ShellToken], depth: usize, files: &mut Vec<String>) {
@@ -272,8 +320,7 @@ fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
     let [program, between @ .., option, script] = words else {
         return None;
     };
-    let is_short_option = option.text.starts_with('-') && !option.text.starts_with("--");
-    let announces_script = is_short_option && option.text.ends_with('c');
+    let announces_script = is_short_option(option) && option.text.ends_with('c');
     if !is_among(SHELLS, program.file_name()) || !announces_script {
         return None;
     }

@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::rc::Rc;
 
+/// The variable with the preferred hosts.
+pub(in crate::crontab) const PREFER: &str = "DBLOCK_PREFER";
+
 /// All assignments of a crontab.
 #[derive(Debug, Default)]
 pub(super) struct Assignments<'a> {
@@ -56,6 +59,14 @@ impl<'a> Variables<'a> {
 
     pub(in crate::crontab) fn get(&self, name: &str) -> Option<&'a str> {
         self.in_force(self.assignments.by_name.get(name)?)
+    }
+
+    /// Returns each line of the whole crontab that sets a variable, and its value there.
+    pub(in crate::crontab) fn all_values(&self, name: &str) -> &[(usize, &'a str)] {
+        self.assignments
+            .by_name
+            .get(name)
+            .map_or(&[], Vec::as_slice)
     }
 
     /// Returns the variables whose names begin with `prefix`.

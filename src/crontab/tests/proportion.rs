@@ -1,7 +1,7 @@
 //! Long commands take time in proportion to their length.
 
 use super::{FakeHost, OPTIONS, converted};
-use crate::crontab::{Table, changed_lines, check, propose, review};
+use crate::crontab::{Table, advice, changed_lines, check, propose, review};
 use crate::fuzz::proportion::assert_for_all_shapes;
 
 #[test]
@@ -17,5 +17,6 @@ fn a_crontab_takes_time_in_proportion_to_its_commands() {
         changed_lines(&table, &new);
         check(&new, &FakeHost);
         review(&new, &FakeHost);
+        advice(&new, &FakeHost);
     });
 }

@@ -298,7 +298,16 @@ fn advice_to_retire(locked: &Locked<'_>) -> String {
 }
 
 fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
-    job.command[..locked.program.span.start].to_owned() + &command::original(job, locked.command)
+    let mut command = command::original(job, locked.command);
+    // A ping has to go on without dblock. But one that a comment has added stays in the comment.
+    let comment_has_hook = job
+        .directive
+        .is_some_and(|text| text.contains("--on-success"));
+    if let Some(hook) = locked.value("on-success").filter(|_| !comment_has_hook) {
+        let hook = job.escaped(&hook.replace("\\%", "%"));
+        command = command::one_after_the_other(&command, &hook);
+    }
+    job.command[..locked.program.span.start].to_owned() + &command
 }
 
 /// Returns the crontab without what [`convert`] has added.

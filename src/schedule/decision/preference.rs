@@ -24,8 +24,7 @@ impl Preference {
     /// Returns `None` if no host is preferred to this one. Any text is a list, because earlier versions
     /// accept the variable whatever it holds.
     pub(crate) fn of(list: &str, host: &str) -> Option<Self> {
-        let names = list.split(|letter: char| ",\"'".contains(letter) || letter.is_whitespace());
-        let names = Vec::from_iter(names.filter(|name| !name.is_empty()));
+        let names = Vec::from_iter(Self::names(list));
         let place = names.iter().position(|name| is_name_of(name, host));
         let steps = |count: usize| u32::try_from(count.min(STEPS_MAX)).unwrap_or_default();
         Some(Self {
@@ -33,6 +32,12 @@ impl Preference {
             steps: steps(place.unwrap_or(names.len())),
             last_step: steps(names.len()),
         })
+    }
+
+    /// Returns the names in a list of preferred hosts.
+    pub(crate) fn names(list: &str) -> impl Iterator<Item = &str> {
+        let names = list.split(|letter: char| ",\"'".contains(letter) || letter.is_whitespace());
+        names.filter(|name| !name.is_empty())
     }
 
     /// Returns how long this host waits, if even the last one has only `slack`.

@@ -1,5 +1,6 @@
 //! `dblock crontab`: a converted line does on three hosts what the original does on one.
 
+mod exit_status;
 mod fleet;
 mod install;
 mod keys_of_others;
@@ -220,7 +221,7 @@ fn check_and_doctor_report_a_mistake() {
             .starts_with("line 3: the | is outside the lock"),
         "{found:?}"
     );
-    let right = format!("{variables}{NIGHTLY}dump | gzip >dump.gz\n");
+    let right = format!("{variables}{NIGHTLY}bash -o pipefail -c 'dump | gzip >dump.gz'\n");
     let right = crontab(&[], &right).code(0);
     crontab(&["--check"], right.text())
         .code(0)
@@ -250,7 +251,10 @@ fn mentions_change_the_status_only_with_strict() {
     let converted = crontab(&[], "@daily /opt/report.sh\n").code(0);
     let text = converted.says(&["no store"]).text().to_owned() + "@daily /opt/other.sh\n";
     // Cron would mail them.
-    crontab(&["--check"], &text).code(0).quiet();
+    crontab(&["--check"], &text)
+        .code(0)
+        .quiet()
+        .stdout("no problems\n2 warnings; add --verbose to see them\n");
     crontab(&["--check", "-v"], &text)
         .code(0)
         .stdout("no problems\n")

@@ -1,0 +1,162 @@
+//! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
+//! that nobody gets, a preference without effect.
+//!
+//! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
+//! nothing here changes an exit status.
+
+use std::net::IpAddr;
+
+use crate::crontab::host::CronHost;
+use crate::crontab::note::LineNote;
+use crate::crontab::read::alert::{Discarded, discarded_alerts};
+use crate::crontab::read::locked::{Locked, runs_job};
+use crate::crontab::read::table::Table;
+use crate::crontab::read::variables::PREFER;
+use crate::crontab::write::exit_status::{Cause, Obstacle, WrongStatus, wrong_status};
+use crate::schedule::Preference;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Advice {
+    pub note: LineNote,
+    /// The entry to write instead, with its secrets masked.
+    pub entry: Option<String>,
+}
+
+impl Advice {
+    /// Returns it as one line, which ends in the entry so that this can be copied.
+    pub(crate) fn in_one_line(&self) -> LineNote {
+        match &self.entry {
+            Some(entry) => LineNote::new(self.note.line, format!("{} {entry}", self.note.text)),
+            None => self.note.clone(),
+        }
+    }
+}
+
+/// Returns the advice, in the order of its lines.
+pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
+    let notes = unheard_alerts(table).chain(useless_preferences(table));
+    let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
+    for job in &table.jobs {
+        if let Some(locked) = Locked::of(job)
+            && let Some(wrong) = wrong_status(job, &locked, host)
+        {
+            advice.push(Advice {
+                note: job.note(describe(&wrong)),
+                entry: wrong.entry.ok(),
+            });
+        }
+    }
+    advice.sort_by_key(|advice| advice.note.line);
+    advice
+}
+
+fn describe(wrong: &WrongStatus) -> String {
+    const HIDDEN: &str = "so a failure counts as a success";
+    let finding = match &wrong.cause {
+        Cause::Replaced { job, by } if job == by => {
+            format!("dblock sees the exit status of the last {by}, not of the first, {HIDDEN}")
+        }
+        Cause::Replaced { job, by } => {
+            format!("dblock sees the exit status of {by}, not of {job}, {HIDDEN}")
+        }
+        Cause::Background { job } => format!(
+            "dblock sees the exit status of the shell, not of {job} in the background, {HIDDEN}"
+        ),
+        Cause::RedirectionOfBash { job } => format!(
+            "dash takes &> for & and >, and dblock sees the exit status of dash, not of {job} in \
+             the background, {HIDDEN}"
+        ),
+        Cause::Ping { job, by } => format!(
+            "dblock sees the exit status of {by} too, so if that is a ping and it fails, the finished \
+             {job} counts as failed and may run again"
+        ),
+    };
+    let remedy = match &wrong.entry {
+        Ok(entry) => {
+            let hook = "a hook ends after 10 s, so leave an upload as it is; once every host has \
+                        dblock 0.2.4 or newer, ";
+            let hook = if wrong.needs_on_success { hook } else { "" };
+            let secrets = ", with your secrets in place of ***";
+            let secrets = if entry.contains("***") { secrets } else { "" };
+            format!("{hook}write instead{secrets}:")
+        }
+        Err(Obstacle::FailsUnderPipefail(program)) => format!(
+            "with pipefail, {program} could make a good run fail, so keep the key, and let the job \
+             write to a file that {program} reads afterwards: JOB >FILE; s=$?; …; exit $s"
+        ),
+        Err(Obstacle::Parallel) => {
+            "give each program an entry of its own, or keep the key and wait for the job: \
+             JOB & p=$!; …; wait $p"
+                .to_owned()
+        }
+        Err(Obstacle::TooIntricate) => {
+            "keep the key, and move the command into a script that exits with the status of the job"
+                .to_owned()
+        }
+    };
+    format!("{finding}; {remedy}")
+}
+
+fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let (why, remedy) = match discarded_alerts(job)? {
+            Discarded::EmptyMailto => ("MAILTO is empty", "put MAILTO=ADDRESS above it"),
+            Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
+            Discarded::MailOnlyOnFailure => ("with -n cron does not mail them", "remove the -n"),
+        };
+        Some(job.note(format!(
+            "these alerts reach nobody, because {why}; {remedy}, or send them with --command"
+        )))
+    })
+}
+
+fn useless_preferences(table: &Table<'_>) -> Vec<LineNote> {
+    let mut notes = Vec::new();
+    let assignments = table.variables.all_values(PREFER);
+    let first_run = table.jobs.iter().find(|job| runs_job(job));
+    for (at, &(line, list)) in assignments.iter().enumerate() {
+        let next_line = assignments.get(at + 1).map_or(usize::MAX, |next| next.0);
+        let start = table.jobs.partition_point(|job| job.line < line);
+        let end = table.jobs.partition_point(|job| job.line < next_line);
+        let below = &table.jobs[start..end];
+        // Any job may be a script that calls dblock. But if the calls are above, they were meant.
+        let has_run_above = first_run.is_some_and(|job| job.line < line);
+        let is_misplaced = below.is_empty() || (has_run_above && !below.iter().any(runs_job));
+        if is_misplaced && !list.is_empty() {
+            let text = format!(
+                "{PREFER} applies only to the jobs below it, and none of them is under the lock; \
+                 move it above the jobs"
+            );
+            notes.push(LineNote::new(line, text));
+        }
+        notes.extend(unmatched_host(PREFER, list).map(|text| LineNote::new(line, text)));
+    }
+    for job in &table.jobs {
+        // In an option, the shell expands what cron leaves as it is in a variable.
+        if let Some(locked) = Locked::of(job)
+            && let Some(list) = locked.value("prefer")
+            && !list.contains(['$', '`'])
+        {
+            notes.extend(unmatched_host("--prefer", list).map(|text| job.note(text)));
+        }
+    }
+    notes
+}
+
+/// Returns what to say about the first name in a list of preferred hosts that no host can have.
+fn unmatched_host(setting: &str, list: &str) -> Option<String> {
+    let is_of_host_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
+    let name = Preference::names(list)
+        .find(|name| name.parse::<IpAddr>().is_ok() || !name.chars().all(is_of_host_name))?;
+    let why = if name.contains(['$', '`']) {
+        "cron does not expand it"
+    } else if name.parse::<IpAddr>().is_ok() {
+        "it is an address"
+    } else {
+        "it is no host name"
+    };
+    Some(format!(
+        "{name} in {setting} matches no host, because {why}; write the names that hostname(1) prints, \
+         with commas between them"
+    ))
+}

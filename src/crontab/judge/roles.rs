@@ -1,0 +1,172 @@
+//! Tells the job in a shell command from what only prepares for it or reports on it.
+
+use super::doubts::{FILTERS, is_test};
+use crate::crontab::read::command::{is_built_in, is_preparation};
+use crate::crontab::read::shell::{ShellToken, TokenKind};
+use crate::crontab::read::steps::{ShellStep, is_among, steps};
+use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
+
+/// How likely a command is to be the job itself, from the least likely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::crontab) enum Role {
+    /// Such as `cd`, `echo` or a test. Its status says nothing about the job.
+    Incidental,
+    /// A request with curl or wget that neither sends nor saves a file.
+    Ping,
+    /// Any other program of the system. It is the job unless there is a better candidate: in
+    /// `date; /opt/report.sh` it is not.
+    SystemProgram,
+    /// One of the user's own programs, or one whose output is kept in a file.
+    Job,
+}
+
+impl Command<'_> {
+    pub(in crate::crontab) fn role(&self) -> Role {
+        match &self.kind {
+            CommandKind::Braces(list) | CommandKind::Subshell(list) => {
+                highest(list.iter().map(AndOr::role))
+            }
+            CommandKind::Simple | CommandKind::Compound => {
+                let writes_file = writes_file(self.tokens);
+                let steps = steps(self.tokens);
+                highest(steps.iter().map(|step| role_of_step(step, writes_file)))
+            }
+        }
+    }
+}
+
+impl Pipeline<'_> {
+    pub(in crate::crontab) fn role(&self) -> Role {
+        if self.is_negated {
+            return Role::Incidental;
+        }
+        highest(self.commands.iter().map(Command::role))
+    }
+
+    /// Returns whether it is one of these commands, and nothing else.
+    pub(in crate::crontab) fn is_only(&self, programs: &str) -> bool {
+        matches!(&steps(self.tokens)[..], [step] if step.is_one_of(programs))
+    }
+
+    fn is_ping(&self) -> bool {
+        let is_simple =
+            matches!(&self.commands[..], [only] if matches!(only.kind, CommandKind::Simple));
+        is_simple && self.role() == Role::Ping
+    }
+}
+
+/// The pipelines of `PREPARATION && WORK && PINGS || HANDLERS`. Each part may be empty.
+pub(in crate::crontab) struct Parts<'a, 't> {
+    pub preparation: &'a [Pipeline<'t>],
+    pub work: &'a [Pipeline<'t>],
+    pub pings: &'a [Pipeline<'t>],
+    /// All that follows the first `||` after the work.
+    pub handlers: &'a [Pipeline<'t>],
+}
+
+impl<'t> AndOr<'t> {
+    pub(in crate::crontab) fn role(&self) -> Role {
+        // With `|| true`, the user has declared that a failure does not count.
+        let ignores_failure = (self.pipelines.last())
+            .is_some_and(|last| last.runs_on_failure && last.is_only("true :"));
+        if ignores_failure {
+            return Role::Incidental;
+        }
+        highest(self.parts().work.iter().map(Pipeline::role))
+    }
+
+    pub(in crate::crontab) fn parts(&self) -> Parts<'_, 't> {
+        let is_incidental = |pipeline: &&Pipeline<'_>| pipeline.role() == Role::Incidental;
+        let work_start = self.pipelines.iter().take_while(is_incidental).count();
+        let (preparation, rest) = self.pipelines.split_at(work_start);
+        let first_handler = (1..rest.len()).find(|&at| rest[at].runs_on_failure);
+        let (rest, handlers) = rest.split_at(first_handler.unwrap_or(rest.len()));
+        // The first is the work even if it is a request, as in `curl URL/cron.php`.
+        let later = rest.iter().skip(1).rev();
+        let ping_count = later.take_while(|pipeline| pipeline.is_ping()).count();
+        let (work, pings) = rest.split_at(rest.len() - ping_count);
+        Parts {
+            preparation,
+            work,
+            pings,
+            handlers,
+        }
+    }
+}
+
+/// Returns the position of the main program in a list: the first of the most likely ones.
+pub(in crate::crontab) fn position_of_job(list: &[AndOr<'_>]) -> Option<usize> {
+    let roles = Vec::from_iter(list.iter().map(AndOr::role));
+    let best = highest(roles.iter().copied());
+    let position = roles.iter().position(|role| *role == best)?;
+    (best > Role::Incidental).then_some(position)
+}
+
+fn highest(roles: impl Iterator<Item = Role>) -> Role {
+    roles.max().unwrap_or(Role::Incidental)
+}
+
+fn role_of_step(step: &ShellStep, writes_file: bool) -> Role {
+    let is_of_shell = is_built_in(&step.words[0].text) || is_preparation(&step.words);
+    let is_filter = FILTERS.contains(&step.program());
+    if is_of_shell || is_filter || is_test(step) {
+        return Role::Incidental;
+    }
+    if step.is_one_of("curl wget") && !writes_file && !transfers_file(step) {
+        return Role::Ping;
+    }
+    let is_own = !step.is_of_system() || step.script().starts_with("/usr/local/");
+    let is_interpreted = step.script() != step.words[0].text;
+    let keeps_output = writes_file && step.operands().next().is_some();
+    if is_own || is_interpreted || keeps_output {
+        Role::Job
+    } else {
+        Role::SystemProgram
+    }
+}
+
+/// Returns whether a command replaces a file with its standard output. A log would be appended to.
+fn writes_file(tokens: &[ShellToken]) -> bool {
+    tokens.windows(2).any(|pair| {
+        let is_plain_redirection =
+            pair[0].kind == TokenKind::Redirection && pair[0].span.len() == 1;
+        is_plain_redirection && pair[0].text == ">" && is_file(&pair[1].text)
+    })
+}
+
+fn is_file(path: &str) -> bool {
+    !path.starts_with("/dev/") && !["", "-"].contains(&path)
+}
+
+/// Returns whether curl or wget is told to upload a file, or to save one.
+fn transfers_file(request: &ShellStep) -> bool {
+    let (takes_file, implies_file) = match request.program() {
+        "curl" => ("-T -o --upload-file --output", "-F -O --form --remote-name"),
+        _ => (
+            "-O -P --output-document --directory-prefix --post-file --body-file",
+            "-m -r -N --mirror --recursive",
+        ),
+    };
+    let words = Vec::from_iter(request.arguments());
+    words.iter().enumerate().any(|(at, word)| {
+        let next = words.get(at + 1).copied().unwrap_or_default();
+        let sends_contents = word.starts_with('@') || word.contains("=@");
+        sends_contents
+            || value_of_option(implies_file, word, next).is_some()
+            || value_of_option(takes_file, word, next).is_some_and(is_file)
+    })
+}
+
+/// Returns what follows one of these options, if the word has one: the rest of the word, or the next word.
+fn value_of_option<'a>(options: &str, word: &'a str, next: &'a str) -> Option<&'a str> {
+    if word.starts_with("--") {
+        let (name, value) = word.split_once('=').unwrap_or((word, next));
+        return is_among(options, name).then_some(value);
+    }
+    let letters = word.strip_prefix('-')?.char_indices();
+    let (at, _) = letters
+        .take_while(|(_, letter)| letter.is_ascii_alphabetic())
+        .find(|(_, letter)| is_among(options, &format!("-{letter}")))?;
+    let rest = &word[at + 2..];
+    Some(if rest.is_empty() { next } else { rest })
+}

@@ -1,0 +1,55 @@
+//! An entry that starts `dblock alert`, and where its messages go.
+
+use super::arguments::position_of_dblock;
+use super::job_line::JobLine;
+use super::shell::{ShellToken, TokenKind};
+
+/// Why nobody gets what an entry prints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Discarded {
+    EmptyMailto,
+    DevNull,
+    /// cronie's `-n`. `alert` exits with 0 when it has printed its message.
+    MailOnlyOnFailure,
+}
+
+/// Returns whether an entry starts `dblock alert`, if only within a script.
+pub(in crate::crontab) fn mentions_alert(job: &JobLine<'_>) -> bool {
+    after_alert(job).is_some() || job.command.contains("dblock alert")
+}
+
+/// Returns whether cron mails nothing for an entry, and for one that is added directly below it.
+pub(in crate::crontab) fn has_empty_mailto(job: &JobLine<'_>) -> bool {
+    job.variables.get("MAILTO") == Some("")
+}
+
+/// Returns why nobody gets the messages of an entry with `dblock alert`, if that is certain.
+pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarded> {
+    let rest = after_alert(job)?;
+    let is_command_option = |word: &ShellToken| word.text.split('=').next() == Some("--command");
+    // An expanded word may bring that option, and a pipe leads to a program that may deliver them.
+    let may_deliver = |token: &ShellToken| {
+        is_command_option(token) || token.has_substitution() || token.is(&["|", "|&", ")"])
+    };
+    if rest.iter().any(may_deliver) {
+        return None;
+    }
+    let redirects_output = |operator: &ShellToken| {
+        let written = job.written(operator).trim_start_matches(['1', '&']);
+        operator.kind == TokenKind::Redirection && [">", ">>"].contains(&written)
+    };
+    match rest.windows(2).rfind(|pair| redirects_output(&pair[0])) {
+        Some(pair) => (pair[1].text == "/dev/null").then_some(Discarded::DevNull),
+        None if has_empty_mailto(job) => Some(Discarded::EmptyMailto),
+        None => (job.head.split_whitespace().next_back() == Some("-n"))
+            .then_some(Discarded::MailOnlyOnFailure),
+    }
+}
+
+/// Returns the tokens that follow `dblock alert`.
+fn after_alert<'a>(job: &'a JobLine<'_>) -> Option<&'a [ShellToken]> {
+    match &job.tokens[position_of_dblock(&job.tokens)? + 1..] {
+        [command, rest @ ..] if command.text == "alert" => Some(rest),
+        _ => None,
+    }
+}

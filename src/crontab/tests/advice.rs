@@ -1,0 +1,198 @@
+//! What the conversion and `--check` advise without changing their exit status.
+
+use super::*;
+
+const START: &str = "0 2 * * * dblock run --every '0 2 * * *' --key ";
+
+fn advice_for(text: &str) -> Vec<Advice> {
+    advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
+}
+
+/// Returns the converted crontab with one nightly command, in which JOB is a script of the user's.
+fn converted_entry(command: &str) -> String {
+    let text = format!("0 2 * * * {}", command.replace("JOB", "/opt/job"));
+    converted(&text, Some(Format::User)).expect(&text).text
+}
+
+/// Commands, and what follows the key in the entry to write instead.
+const REPLACEMENTS: &str = r#"
+    JOB 2>&1 | logger -t a             => -- bash -o pipefail -c 'JOB 2>&1 | logger -t a'
+    pg_dump db | gzip >/b/$(date +\%F) => -- bash -o pipefail -c 'pg_dump db | gzip >/b/$(date +\%F)'
+    (cd /srv && JOB) | logger          => -- bash -o pipefail -c '(cd /srv && JOB) | logger'
+    { JOB; echo done; } | logger       => -- bash -o pipefail -c '{ JOB; s=$?; echo done; exit $s; } | logger'
+    curl -s https://a/x | /opt/import  => -- bash -o pipefail -c 'curl -s https://a/x | /opt/import'
+    for d in a b; do JOB $d; done | ts => -- bash -o pipefail -c 'for d in a b; do JOB $d; done | ts'
+    nice bash -c 'JOB | logger'        => -- nice bash -o pipefail -c 'JOB | logger'
+    sh -c "JOB | logger"               => -- bash -o pipefail -c "JOB | logger"
+    flock /l -c 'JOB | ts'             => -- flock /l -c 'bash -o pipefail -c '"'"'JOB | ts'"'"''
+    JOB || echo failed                 => -- /bin/sh -c 'JOB || { s=$?; echo failed; exit $s; }'
+    JOB || curl https://a/$?           => -- /bin/sh -c 'JOB || { s=$?; curl https://a/$s; exit $s; }'
+    pg_dump db || /opt/page            => -- /bin/sh -c 'pg_dump db || { s=$?; /opt/page; exit $s; }'
+    JOB; curl https://a/$?             => -- /bin/sh -c 'JOB; s=$?; curl https://a/$s; exit $s'
+    JOB $s; echo "$?x" \$?             => -- /bin/sh -c 'JOB $s; rc=$?; echo "${rc}x" \$?; exit $rc'
+    curl https://a/go; JOB; echo done  => -- /bin/sh -c 'curl https://a/go; JOB; s=$?; echo done; exit $s'
+    JOB; /opt/other                    => -- /bin/sh -c 'JOB; s=$?; /opt/other || s=$?; exit $s'
+    JOB; [ $? = 0 ] || mail ops        => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || mail ops; exit $s'
+    JOB; if [ $? = 0 ]; then a; fi     => -- /bin/sh -c 'JOB; s=$?; if [ $s = 0 ]; then a; fi; exit $s'
+    JOB; curl https://a &              => -- /bin/sh -c 'JOB; s=$?; curl https://a & exit $s'
+    JOB || echo no; echo end           => -- /bin/sh -c 'JOB || { s=$?; echo no; (exit $s); }; s=$?; echo end; exit $s'
+    JOB &                              => -- JOB
+    nohup JOB >/dev/null 2>&1 &        => -- /bin/sh -c 'nohup JOB >/dev/null 2>&1'
+    JOB &>/dev/null                    => -- /bin/sh -c 'JOB >/dev/null 2>&1'
+    JOB &>>/log &                      => -- /bin/sh -c 'JOB >>/log 2>&1'
+    JOB && curl -fsS https://a         => --on-success 'curl -fsS https://a' -- JOB
+    JOB && wget -qO- -T 5 $URL         => --on-success 'wget -qO- -T 5 $URL' -- JOB
+    JOB && curl https://a &>/dev/null  => --on-success 'curl https://a >/dev/null 2>&1' -- JOB
+    cd /srv && JOB && curl -m 5 https://a => --on-success 'curl -m 5 https://a' -- /bin/sh -c 'cd /srv && JOB'
+    JOB | ts && curl https://a         => --on-success 'curl https://a' -- bash -o pipefail -c 'JOB | ts'
+    cd /srv && JOB && curl -K ping     => -- /bin/sh -c 'cd /srv && JOB && { curl -K ping || true; }'
+    . /etc/env; JOB && curl $URL       => -- /bin/sh -c '. /etc/env; JOB && { curl $URL || true; }'
+    JOB && curl https://a || curl https://b => -- /bin/sh -c 'JOB && { curl https://a || true; } || { s=$?; curl https://b; exit $s; }'
+    [ $(date +\%u) = 7 ] && JOB && curl https://a => -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { JOB && { curl https://a || true; }; }'
+    JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
+
+#[test]
+fn the_entry_to_write_instead_keeps_the_key_and_the_status_of_the_job() {
+    for (command, expected) in cases(REPLACEMENTS) {
+        let text = converted_entry(&command);
+        let key = text[START.len()..].split(' ').next().expect(&text);
+        let expected = format!("{START}{key} {}", expected.replace("JOB", "/opt/job"));
+        let entries = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.entry));
+        assert_eq!(entries, [Some(expected)], "{command}");
+    }
+}
+
+#[test]
+fn the_entry_to_write_instead_passes_all_checks_and_can_be_undone() {
+    for (command, _) in cases(REPLACEMENTS) {
+        let text = converted_entry(&command);
+        let warnings_before = review(
+            &Table::read(&text, None, &FakeHost).expect(&text),
+            &FakeHost,
+        );
+        let entry = advice_for(&text)[0].entry.clone().expect(&command) + "\n";
+        let table = Table::read(&entry, None, &FakeHost).expect(&entry);
+        assert_eq!(check(&table, &FakeHost), [], "{entry}");
+        assert!(
+            review(&table, &FakeHost)
+                .iter()
+                .all(|it| warnings_before.contains(it)),
+            "{entry}"
+        );
+        assert_eq!(advice(&table, &FakeHost), [], "{entry}");
+        assert_eq!(converted(&entry, None).expect(&entry).text, entry);
+        let undone = undo(&table).expect(&entry).text;
+        assert!(!undone.contains("dblock"), "{undone}");
+        assert_eq!(
+            undone.contains("curl"),
+            command.contains("curl"),
+            "{undone}"
+        );
+    }
+}
+
+#[test]
+fn undoing_puts_a_ping_back_behind_its_job() {
+    let original = "0 2 * * * /opt/job && curl https://a/$(date +\\%F)\n";
+    let text = converted(original, None).expect(original).text;
+    let entry = advice_for(&text)[0].entry.clone().expect(&text) + "\n";
+    assert!(entry.contains("--on-success"), "{entry}");
+    let table = Table::read(&entry, None, &FakeHost).expect(&entry);
+    assert_eq!(undo(&table).expect(&entry).text, original);
+}
+
+#[test]
+fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
+    let table = r#"
+        JOB | gzip | logger                    => status of logger, not of job
+        php a.php; php b.php                   => status of b.php, not of a.php
+        rsync a b; rsync c d                   => of the last rsync, not of the first
+        JOB &                                  => of the shell, not of job in the background
+        JOB && curl https://a                  => every host has dblock 0.2.4
+        JOB | grep -v noise | logger           => with pipefail, grep could
+        JOB | head -5                          => with pipefail, head could
+        JOB & /opt/other & wait                => an entry of its own
+        JOB || echo no && /opt/more            => into a script
+        sh -c "JOB $X; echo done"              => into a script
+        JOB                                    =>
+        cd /srv && JOB >>log 2>&1              =>
+        sleep 5; JOB                           =>
+        date; echo start; JOB                  =>
+        JOB || true                            =>
+        JOB | grep x || :                      =>
+        JOB; true                              =>
+        JOB; exit 0                            =>
+        JOB || exit 1                          =>
+        JOB || { echo failed; exit 2; }        =>
+        JOB || (sleep 60; JOB)                 =>
+        JOB; s=$?; echo done; exit $s          =>
+        JOB; [ $? -le 1 ]                      =>
+        JOB & p=$!; echo started; wait $p      =>
+        set -e; JOB; echo done                 =>
+        set -o pipefail; JOB | logger          =>
+        bash -euo pipefail -c 'JOB | ts; a'    =>
+        bash -c 'JOB &>/dev/null'              =>
+        echo 'select 1' | mysql                =>
+        yes | apt-get upgrade                  =>
+        grep ERROR /log | mail ops             =>
+        pidof daemon || JOB                    =>
+        JOB && /opt/other && echo done         =>
+        curl https://a/start && JOB            =>
+        JOB && curl -T /dump https://a         =>
+        JOB && curl -d @/dump https://a        =>
+        JOB && curl -fsSo /new https://a       =>
+        JOB && curl https://a >/new            =>
+        JOB && wget --post-file=/d https://a   =>"#;
+    for (command, words) in cases(table) {
+        // The comment has upkeep converted too.
+        let text = format!(
+            "# dblock: --tries 1\n0 2 * * * {}",
+            command.replace("JOB", "/opt/job")
+        );
+        let text = converted(&text, Some(Format::User)).expect(&text).text;
+        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+    }
+}
+
+#[test]
+fn the_entry_to_write_instead_shows_no_secret() {
+    for command in [
+        "mysqldump -psesame db | gzip >/dump\n",
+        "echo sesame | sudo -S JOB | logger\n",
+        "JOB && curl -u me:sesame https://a\n",
+        "JOB; curl \"https://a/$??token=sesame\"\n",
+    ] {
+        let said = advice_for(&converted_entry(command))[0].in_one_line().text;
+        assert!(!said.contains("sesame") && said.contains("***"), "{said}");
+    }
+}
+
+#[test]
+fn advice_points_out_alerts_and_preferences_without_effect() {
+    let table = r#"
+        MAILTO=""\n*/5 * * * * dblock alert                        => MAILTO is empty
+        MAILTO=\n*/5 * * * * dblock alert 2>&1                     => MAILTO is empty
+        */5 * * * * dblock alert >/dev/null 2>&1                   => goes to /dev/null
+        */5 * * * * -n dblock alert                                => remove the -n
+        MAILTO=""\n*/5 * * * * dblock alert --command page         =>
+        MAILTO=""\n*/5 * * * * dblock alert | logger               =>
+        MAILTO=""\n*/5 * * * * dblock alert >>/log                 =>
+        MAILTO=""\nMAILTO=ops\n*/5 * * * * dblock alert 2>/dev/null =>
+        DBLOCK_PREFER=192.0.2.1\n0 2 * * * RUN x                   => it is an address
+        DBLOCK_PREFER=web-1,2001:db8::1\n0 2 * * * RUN x           => it is an address
+        DBLOCK_PREFER=a;b\n0 2 * * * RUN x                         => it is no host name
+        DBLOCK_PREFER=$(hostname)\n0 2 * * * RUN x                 => cron does not expand it
+        0 2 * * * dblock run -k k --prefer 'web-*' x               => web-* in --prefer
+        0 2 * * * RUN x\nDBLOCK_PREFER=web-1                       => move it above the jobs
+        0 2 * * * RUN x\nDBLOCK_PREFER=a\n*/5 * * * * dblock alert => move it above the jobs
+        DBLOCK_PREFER=web-1, WEB_2.example.\n0 2 * * * RUN x       =>
+        DBLOCK_PREFER=web-1\n0 2 * * * RUN x\nDBLOCK_PREFER=       =>
+        DBLOCK_PREFER=web-1\n0 2 * * * /opt/steps.sh               =>
+        0 2 * * * dblock run -k k --prefer "$FIRST" x              =>
+        * * * * * dblock run -k k --leftovers leave -- sh -c 'x &' =>"#;
+    for (text, words) in cases(table) {
+        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+    }
+}

@@ -1,0 +1,101 @@
+//! Finds the commands whose exit status is not that of their job, and rewrites them so that it is.
+//!
+//! Cron never looks at the status, so people end their entries in anything. dblock records it as
+//! the job's result. The conversion itself never applies these changes: they are only suggested.
+
+mod script;
+
+use self::script::{Context, Script};
+use crate::crontab::host::{CronHost, need_of_shell};
+use crate::crontab::read::command::{are_plain_words, script_of_conversion};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::Locked;
+use crate::crontab::read::passwords::without_piped_password;
+use crate::crontab::read::shell::{self, quoted};
+use crate::crontab::read::syntax::span_of;
+use crate::masking::without_passwords;
+
+/// One reason why the status of a command is not its job's. The names are those of programs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Cause {
+    /// The status of a later command replaces it, after a pipe, `||` or `;`.
+    Replaced { job: String, by: String },
+    /// The shell does not wait for the job.
+    Background { job: String },
+    /// The same, because dash reads `&>` as `&` and `>`.
+    RedirectionOfBash { job: String },
+    /// A finished job counts as failed if the request after it fails.
+    Ping { job: String, by: String },
+}
+
+/// What keeps dblock from writing a better command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Obstacle {
+    /// With `pipefail`, this program would make a good run fail.
+    FailsUnderPipefail(String),
+    /// Several commands run at the same time.
+    Parallel,
+    /// The quoting or the operators allow no change that is certain to keep the meaning.
+    TooIntricate,
+}
+
+#[derive(Debug)]
+pub(in crate::crontab) struct WrongStatus {
+    /// The first of its causes.
+    pub cause: Cause,
+    /// The entry that has none of them, with the same key and with its secrets masked.
+    pub entry: Result<String, Obstacle>,
+    pub needs_on_success: bool,
+}
+
+/// Returns what is wrong with the status of an entry under the lock, if anything is.
+pub(in crate::crontab) fn wrong_status(
+    job: &JobLine<'_>,
+    locked: &Locked<'_>,
+    host: &dyn CronHost,
+) -> Option<WrongStatus> {
+    // With that option, the user has declared that dblock only starts the job.
+    if locked.value("leftovers") == Some("leave") || job.cut.is_some() {
+        return None;
+    }
+    let span = span_of(locked.command);
+    let mut context = Context::new(job, host, locked.option("on-success").is_none());
+    let command = Script::rewrite_outermost(&job.command[span.clone()], &mut context);
+    let cause = context.cause?;
+    let needs_on_success = context.hook.is_some() && context.obstacle.is_none();
+    let entry = match context.obstacle {
+        Some(obstacle) => Err(obstacle),
+        None => {
+            let options = job.command[..span.start].trim_end();
+            let mut start = options.trim_end_matches("--").trim_end().to_owned();
+            if let Some(hook) = &context.hook {
+                start += &format!(" --on-success {}", quoted(hook));
+            }
+            let command = without_needless_shell(job, command, host);
+            let after = &job.command[span.end..];
+            Ok(entry(job, &format!("{start} -- {command}{after}")))
+        }
+    };
+    Some(WrongStatus {
+        cause,
+        entry,
+        needs_on_success,
+    })
+}
+
+/// Returns the command as a conversion would write it, which may no longer need a shell.
+fn without_needless_shell(job: &JobLine<'_>, command: String, host: &dyn CronHost) -> String {
+    let plain_script = script_of_conversion(job, &command).filter(|script| {
+        let tokens = shell::tokens(script).unwrap_or_default();
+        tokens.first().is_some_and(|program| {
+            are_plain_words(&tokens) && need_of_shell(job, &program.text, host).is_none()
+        })
+    });
+    plain_script.unwrap_or(command)
+}
+
+fn entry(job: &JobLine<'_>, command: &str) -> String {
+    let entry = [job.head.trim_start(), command, job.tail.trim_end()].concat();
+    let tokens = shell::tokens(command).unwrap_or_default();
+    without_passwords(&without_piped_password(&entry, command, &tokens))
+}

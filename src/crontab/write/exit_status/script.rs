@@ -1,0 +1,505 @@
+//! Walks through one shell script, and makes each construct around its main program keep the status.
+
+use super::{Cause, Obstacle};
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::host::CronHost;
+use crate::crontab::judge::doubts::{FILTERS, is_test};
+use crate::crontab::judge::roles::{Parts, Role, position_of_job};
+use crate::crontab::read::command::is_built_in;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
+use crate::crontab::read::steps::{ShellCall, ShellStep, is_among, shell_call, steps};
+use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind, Pipeline, span_of};
+use crate::crontab::write::edits::Edits;
+
+/// How deeply scripts within scripts are followed.
+const DEPTH_MAX: usize = 4;
+
+/// The shells that are certain to have `-o pipefail`.
+const SHELLS_WITH_PIPEFAIL: &str = "ash bash ksh zsh";
+
+/// What all scripts of one entry share, and what has been found in them.
+pub(super) struct Context<'a> {
+    job: &'a JobLine<'a>,
+    host: &'a dyn CronHost,
+    may_add_hook: bool,
+    pub cause: Option<Cause>,
+    pub obstacle: Option<Obstacle>,
+    /// The command for `--on-success`.
+    pub hook: Option<String>,
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn new(job: &'a JobLine<'a>, host: &'a dyn CronHost, may_add_hook: bool) -> Self {
+        Self {
+            job,
+            host,
+            may_add_hook,
+            cause: None,
+            obstacle: None,
+            hook: None,
+        }
+    }
+
+    /// Returns what has to stand in place of a shell's name for it to have `pipefail`.
+    fn shell_with_pipefail(&self, shell: &str) -> String {
+        let name = shell.rsplit('/').next().unwrap_or_default();
+        let lacks_bash = !self.host.finds("bash", self.job.path());
+        let is_ash = self.job.format == Format::Busybox && lacks_bash;
+        let program = if is_among(SHELLS_WITH_PIPEFAIL, name) || is_ash {
+            shell
+        } else if lacks_bash && self.host.finds("/bin/bash", "") {
+            "/bin/bash"
+        } else {
+            "bash"
+        };
+        format!("{program} -o pipefail")
+    }
+}
+
+/// What follows a command in its shell.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Position {
+    /// Nothing, and the shell is the one that dblock starts.
+    EndOfJob,
+    /// Nothing, so it may call `exit`.
+    EndOfShell,
+    /// Other commands, which an `exit` would skip.
+    Within,
+}
+
+impl Position {
+    /// Returns the position of a part of a command that has this one.
+    fn of_part(self, is_last_part: bool) -> Self {
+        if is_last_part { self } else { Self::Within }
+    }
+}
+
+pub(super) struct Script<'s, 'a> {
+    text: &'s str,
+    context: &'s mut Context<'a>,
+    depth: usize,
+    edits: Edits,
+    /// The name of the variable that keeps the status.
+    variable: &'static str,
+    has_pipefail: bool,
+    has_errexit: bool,
+    needs_pipefail: bool,
+}
+
+impl<'s, 'a> Script<'s, 'a> {
+    fn new(text: &'s str, context: &'s mut Context<'a>, depth: usize) -> Self {
+        let is_free = |name: &&str| {
+            let uses = [format!("${name}"), format!("${{{name}")];
+            !uses.iter().any(|form| text.contains(form))
+        };
+        Self {
+            variable: ["s", "rc"]
+                .into_iter()
+                .find(is_free)
+                .unwrap_or("job_status"),
+            text,
+            context,
+            depth,
+            edits: Edits::default(),
+            has_pipefail: false,
+            has_errexit: false,
+            needs_pipefail: false,
+        }
+    }
+
+    /// Returns the words to write in place of those that dblock runs. They are a script only if
+    /// they start a shell.
+    pub(super) fn rewrite_outermost(words: &'s str, context: &'s mut Context<'a>) -> String {
+        let mut script = Self::new(words, context, 0);
+        if let Some(call) = shell_call(&shell::tokens(words).unwrap_or_default()) {
+            // A hook would run without a launcher such as sudo, and without a login shell's variables.
+            let is_bare_shell = call.program.span.start == 0 && call.is_shell();
+            let position = if is_bare_shell && !call.has_flag('l') {
+                Position::EndOfJob
+            } else {
+                Position::EndOfShell
+            };
+            script.shell_call(&call, position);
+        }
+        script.rewritten()
+    }
+
+    fn rewritten(&self) -> String {
+        self.edits.applied_to(self.text, 0..self.text.len())
+    }
+
+    fn found(&mut self, cause: Cause) {
+        self.context.cause.get_or_insert(cause);
+    }
+
+    fn give_up(&mut self, obstacle: Obstacle) {
+        self.context.obstacle.get_or_insert(obstacle);
+    }
+
+    /// Rewrites the script of `SHELL -c SCRIPT`.
+    fn shell_call(&mut self, call: &ShellCall, position: Position) {
+        let text = &call.script.text;
+        let tokens = shell::tokens(text).unwrap_or_default();
+        let Some(list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
+            return;
+        };
+        let job = self.context.job;
+        let is_dash = self.context.host.is_dash(&call.program.text, job.path());
+        let sets = |fits: fn(&str) -> bool| {
+            let mut settings = steps(&tokens).into_iter();
+            settings.any(|step| step.is_one_of("set") && step.arguments().any(fits))
+        };
+        let mut inner = Script::new(text, self.context, self.depth + 1);
+        inner.has_pipefail = call.has_option("pipefail") || sets(|word| word == "pipefail");
+        inner.has_errexit = call.has_flag('e')
+            || call.has_option("errexit")
+            || sets(|word| word == "errexit" || (word.starts_with('-') && word.contains('e')));
+        if is_dash {
+            inner.redirections_of_bash(&tokens);
+        }
+        inner.list(&list, position);
+        let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
+
+        let written = &self.text[call.script.span.clone()];
+        let mut word = written.to_owned();
+        if script != *text {
+            // Within double quotes, the outer shell has a say in what the script is.
+            if call.script.kind != TokenKind::Literal && unquoted(written).is_none() {
+                self.give_up(Obstacle::TooIntricate);
+            }
+            word = quoted(&script);
+        }
+        if needs_pipefail && call.is_shell() {
+            let name = &self.text[call.program.span.clone()];
+            let shell = self.context.shell_with_pipefail(name);
+            self.edits.replace(call.program.span.clone(), shell);
+        } else if needs_pipefail {
+            // flock and su choose the shell themselves.
+            let shell = self.context.shell_with_pipefail("sh");
+            match unquoted(&word) {
+                Some(_) => word = quoted(&format!("{shell} -c {word}")),
+                None => self.give_up(Obstacle::TooIntricate),
+            }
+        }
+        self.edits.replace(call.script.span.clone(), word);
+    }
+
+    /// Turns each `&>FILE` into `>FILE 2>&1`.
+    fn redirections_of_bash(&mut self, tokens: &[ShellToken]) {
+        for command in tokens.split(ShellToken::is_control) {
+            for pair in command.windows(2) {
+                let [operator, file] = pair else { continue };
+                if operator.kind == TokenKind::Redirection
+                    && let Some(portable) = operator.text.strip_prefix('&')
+                {
+                    self.edits.replace(operator.span.clone(), portable);
+                    self.edits.insert(file.span.end, " 2>&1");
+                    let job = first_program(command);
+                    self.found(Cause::RedirectionOfBash { job });
+                }
+            }
+        }
+    }
+
+    /// Rewrites commands that are separated by `;` or `&`.
+    fn list(&mut self, list: &[AndOr<'_>], position: Position) {
+        let Some(main) = position_of_job(list) else {
+            return;
+        };
+        let (before, job, later) = (&list[..main], &list[main], &list[main + 1..]);
+        let Some(last) = later.last() else {
+            self.background(job);
+            return self.and_or(job, before, position);
+        };
+        if ignores_all_failures(last) {
+            return;
+        }
+        if job.ampersand.is_some() {
+            let waits_for_job = |step: &ShellStep| step.is_one_of("wait") && step.words.len() > 1;
+            if !later
+                .iter()
+                .any(|it| steps(it.tokens).iter().any(waits_for_job))
+            {
+                let job = name_of_work(job);
+                self.found(Cause::Background { job });
+                self.give_up(Obstacle::Parallel);
+            }
+            return;
+        }
+        self.and_or(job, before, Position::Within);
+        if !self.has_errexit && !sets_status_itself(&list[main..]) {
+            self.found(Cause::Replaced {
+                job: name_of_work(job),
+                by: last_program(last.tokens),
+            });
+            self.keep_status_until_end(job, later, position);
+        }
+    }
+
+    /// Turns `JOB; LATER` into `JOB; s=$?; LATER; exit $s`.
+    fn keep_status_until_end(&mut self, job: &AndOr<'_>, later: &[AndOr<'_>], position: Position) {
+        let variable = self.variable;
+        let mut end = span_of(job.tokens).end;
+        self.edits.insert(end, format!("; {variable}=$?"));
+        let mut follows_work = true;
+        let mut only_reports = false;
+        let mut separator = ";";
+        for (at, command) in later.iter().enumerate() {
+            // From the first look at the status on, the commands are about the job's result.
+            only_reports |= self.text[span_of(command.tokens)].contains("$?");
+            if follows_work {
+                self.read_kept_status(command.tokens);
+            }
+            // In `date; rsync …` the later command is the real job. Its failure has always counted
+            // if it is the last, and must go on counting.
+            let is_last = at + 1 == later.len();
+            let is_unconditional_job =
+                command.role() == Role::Job && !steps(command.tokens).iter().any(is_test);
+            let counts = !only_reports
+                && command.ampersand.is_none()
+                && (is_unconditional_job || (is_last && command.role() > Role::Ping));
+            end = span_of(command.tokens).end;
+            if counts {
+                self.and_or(command, &[], Position::Within);
+                self.edits.insert(end, format!(" || {variable}=$?"));
+            }
+            follows_work = counts;
+            (end, separator) = match command.ampersand {
+                Some(ampersand) => (ampersand.span.end, ""),
+                None => (end, ";"),
+            };
+        }
+        let exit = self.exit(position);
+        self.edits.insert(end, format!("{separator} {exit}"));
+    }
+
+    /// Returns the command that gives the kept status to what encloses it.
+    fn exit(&self, position: Position) -> String {
+        match position {
+            Position::EndOfJob | Position::EndOfShell => format!("exit ${}", self.variable),
+            Position::Within => format!("(exit ${})", self.variable),
+        }
+    }
+
+    /// Makes the first command among these tokens read the kept status in place of `$?`, which is 0
+    /// after the assignment.
+    fn read_kept_status(&mut self, tokens: &[ShellToken]) {
+        let first_command = tokens.iter().take_while(|it| !it.is(&[";", "&&", "||"]));
+        for word in first_command.filter(|token| token.kind == TokenKind::Expanded) {
+            let written = &self.text[word.span.clone()];
+            let rewritten = shell::with_variable_for_status(written, self.variable);
+            if rewritten != written {
+                self.edits.replace(word.span.clone(), rewritten);
+            }
+        }
+    }
+
+    /// Removes the `&` after the last command of a list.
+    fn background(&mut self, job: &AndOr<'_>) {
+        let Some(ampersand) = job.ampersand else {
+            return;
+        };
+        self.found(Cause::Background {
+            job: name_of_work(job),
+        });
+        let precedes_brace = self.text[ampersand.span.end..]
+            .trim_start()
+            .starts_with('}');
+        let span = span_of(job.tokens).end..ampersand.span.end;
+        self.edits
+            .replace(span, if precedes_brace { ";" } else { "" });
+    }
+
+    /// Rewrites pipelines that are joined by `&&` and `||`, and follow the commands `before`.
+    fn and_or(&mut self, and_or: &AndOr<'_>, before: &[AndOr<'_>], position: Position) {
+        let parts = and_or.parts();
+        let ends_with_work = parts.pings.is_empty() && parts.handlers.is_empty();
+        for (at, pipeline) in parts.work.iter().enumerate() {
+            let is_last = ends_with_work && at + 1 == parts.work.len();
+            self.pipeline(pipeline, position.of_part(is_last));
+        }
+        let job = name_of_work(and_or);
+        if let (Some(first), Some(last)) = (parts.pings.first(), parts.pings.last()) {
+            let by = last_program(last.tokens);
+            self.found(Cause::Ping {
+                job: job.clone(),
+                by,
+            });
+            let end = span_of(last.tokens).end;
+            if position == Position::EndOfJob
+                && self.context.may_add_hook
+                && pings_can_be_hook(&parts, before)
+                && let Some(work) = parts.work.last()
+            {
+                let cut = self.edits.cut(self.text, span_of(work.tokens).end..end);
+                self.context.hook = Some(cut.trim_start_matches([' ', '\t', '&']).to_owned());
+            } else {
+                self.edits.insert(span_of(first.tokens).start, "{ ");
+                self.edits.insert(end, " || true; }");
+            }
+        }
+        self.handlers(&parts, job, position);
+    }
+
+    /// Turns `JOB || HANDLER` into `JOB || { s=$?; HANDLER; exit $s; }`.
+    fn handlers(&mut self, parts: &Parts<'_, '_>, job: String, position: Position) {
+        let (Some(first), Some(last)) = (parts.handlers.first(), parts.handlers.last()) else {
+            return;
+        };
+        let work = Vec::from_iter(parts.work.iter().flat_map(|it| steps(it.tokens)));
+        let words = |step: &ShellStep| Vec::from_iter(step.words.iter().map(|it| it.text.clone()));
+        let main_words = work.first().map(words);
+        let mut handling = parts.handlers.iter().flat_map(|it| steps(it.tokens));
+        let is_retry = |step: &ShellStep| Some(words(step)) == main_words;
+        if handling.any(|step| step.is_one_of("exit false") || is_retry(&step)) {
+            return;
+        }
+        let by = last_program(last.tokens);
+        self.found(Cause::Replaced { job, by });
+        // In `JOB || HANDLER && MORE`, MORE also follows a success.
+        if !parts.handlers.iter().all(|it| it.runs_on_failure) {
+            self.give_up(Obstacle::TooIntricate);
+        }
+        let opening = format!("{{ {}=$?; ", self.variable);
+        self.edits.insert(span_of(first.tokens).start, opening);
+        self.read_kept_status(first.tokens);
+        let closing = format!("; {}; }}", self.exit(position));
+        self.edits.insert(span_of(last.tokens).end, closing);
+    }
+
+    fn pipeline(&mut self, pipeline: &Pipeline<'_>, position: Position) {
+        let Some((last, earlier)) = pipeline.commands.split_last() else {
+            return;
+        };
+        let is_work = |command: &&Command<'_>| {
+            // It writes until its reader has ended, and so always fails.
+            command.role() > Role::Incidental && first_program(command.tokens) != "yes"
+        };
+        if !self.has_pipefail
+            && let Some(hidden) = earlier.iter().find(is_work)
+        {
+            self.found(Cause::Replaced {
+                job: main_program(hidden),
+                by: last_program(last.tokens),
+            });
+            if !self.needs_pipefail
+                && let Some(program) = fails_under_pipefail(self.text)
+            {
+                self.give_up(Obstacle::FailsUnderPipefail(program.to_owned()));
+            }
+            self.needs_pipefail = true;
+        }
+        // Each command of a pipe has a shell of its own.
+        let position = match position {
+            Position::Within if earlier.is_empty() => Position::Within,
+            _ => Position::EndOfShell,
+        };
+        for command in &pipeline.commands {
+            match &command.kind {
+                CommandKind::Braces(list) => self.list(list, position),
+                CommandKind::Subshell(list) => self.list(list, Position::EndOfShell),
+                CommandKind::Simple => {
+                    if let Some(call) = shell_call(command.tokens) {
+                        self.shell_call(&call, Position::EndOfShell);
+                    }
+                }
+                CommandKind::Compound => {}
+            }
+        }
+    }
+}
+
+/// Returns whether the last command of a list declares that no failure counts.
+fn ignores_all_failures(last: &AndOr<'_>) -> bool {
+    let words = Vec::from_iter(last.tokens.iter().map(|token| &*token.text));
+    matches!(&last.pipelines[..], [only] if only.is_only("true :")) || words == ["exit", "0"]
+}
+
+/// Returns whether a list that begins with the job calls `exit`, or ends in a test such as `[ $? -le 1 ]`.
+fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
+    let exits = |it: &AndOr<'_>| steps(it.tokens).iter().any(|step| step.is_one_of("exit"));
+    let is_one_test =
+        |it: &AndOr<'_>| matches!(&it.pipelines[..], [only] if only.is_only("test [ [["));
+    list.iter().any(exits) || list.last().is_some_and(is_one_test)
+}
+
+/// Returns a program in a script that fails, or makes its writer fail, although all is well. It
+/// searches the text, because `pipefail` also applies within a command substitution.
+fn fails_under_pipefail(script: &str) -> Option<&str> {
+    let is_separator = |letter: char| !letter.is_alphanumeric() && !"-_.=".contains(letter);
+    let mut words = script.split(is_separator);
+    words.find(|word| FILTERS.contains(word) || is_among("head yes", word))
+}
+
+/// Returns whether the pings do the same as a hook, which has dblock's directory and variables, and
+/// follows each success.
+fn pings_can_be_hook(parts: &Parts<'_, '_>, before: &[AndOr<'_>]) -> bool {
+    let pipelines = || parts.preparation.iter().chain(parts.work);
+    // In `JOB && PING || HANDLER`, a handler that succeeds would bring the hook about.
+    if !parts.handlers.is_empty() {
+        return false;
+    }
+    let earlier = (before.iter().map(|it| it.tokens)).chain(pipelines().map(|it| it.tokens));
+    let mut has_moved = false;
+    for command in earlier.flat_map(|tokens| tokens.split(ShellToken::is_control)) {
+        let Some(first) = command.first() else {
+            continue;
+        };
+        let only_assigns = command.iter().all(ShellToken::is_assignment);
+        if first.text == "cd" {
+            has_moved = true;
+        } else if only_assigns
+            || (is_built_in(&first.text) && !is_among("echo printf", &first.text))
+        {
+            return false;
+        }
+    }
+    let may_be_relative_path = |word: &ShellToken| {
+        let is_other = word.text.starts_with(['-', '/', '$'])
+            || word.text.contains("://")
+            || word.text.parse::<u32>().is_ok();
+        word.is_word() && !is_other
+    };
+    let mut arguments = parts.pings.iter().flat_map(|ping| &ping.tokens[1..]);
+    !has_moved || !arguments.any(may_be_relative_path)
+}
+
+fn name_of_work(and_or: &AndOr<'_>) -> String {
+    let commands = and_or.parts().work.iter().flat_map(|it| &it.commands);
+    // Of equal ones, `max_by_key` takes the last.
+    let main = commands.rev().max_by_key(|command| command.role());
+    main.map_or_else(|| first_program(and_or.tokens), main_program)
+}
+
+fn main_program(command: &Command<'_>) -> String {
+    match &command.kind {
+        CommandKind::Braces(list) | CommandKind::Subshell(list) => {
+            name_of_work(&list[position_of_job(list).unwrap_or(0)])
+        }
+        CommandKind::Simple => first_program(command.tokens),
+        CommandKind::Compound => format!("the '{}'", command.tokens[0].text),
+    }
+}
+
+fn first_program(tokens: &[ShellToken]) -> String {
+    name_of(steps(tokens).first())
+}
+
+fn last_program(tokens: &[ShellToken]) -> String {
+    name_of(steps(tokens).last())
+}
+
+/// Returns the name of a script, or else of its interpreter. Other arguments may be secrets.
+fn name_of(step: Option<&ShellStep>) -> String {
+    let Some(step) = step else {
+        return "a command of the shell".to_owned();
+    };
+    let file = step.script().rsplit('/').next().unwrap_or_default();
+    let is_file_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
+    if file.contains('.') && file.chars().all(is_file_name) {
+        file.to_owned()
+    } else {
+        step.program().to_owned()
+    }
+}
