@@ -7,7 +7,7 @@ use crate::cli::InitOptions;
 use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::output;
-use crate::store::{self, Feature, Initialized, Requirement};
+use crate::store::{self, Feature, Initialized, Requirement, Severity};
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
@@ -22,12 +22,7 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
     }
     // Concurrent calls may deadlock on the server; a retry is harmless.
     let state = session.ask(|store| store.init())?;
-    session.console.warn(&match state {
-        Initialized::Created => "the tables were created",
-        Initialized::Upgraded => "the tables were upgraded",
-        Initialized::Unchanged => "the tables are up to date",
-        Initialized::Repaired => "the tables had run out of fencing tokens and were repaired",
-    });
+    report(&mut session, state)?;
     if args.trim_history {
         session.ask(|store| store.enable_trimming())?;
         let text = "from now on, runs delete history older than their host's history-keep \
@@ -35,6 +30,41 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
         session.console.warn(&text);
     }
     Ok(Exit::SUCCESS)
+}
+
+/// Says what has been done, and what is still missing. Locks work, so neither changes the status.
+fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> {
+    let console = session.console;
+    let settings = session.settings()?;
+    if settings.endpoint.offers().schema.is_none() && !settings.is_lock_file() {
+        console
+            .warn(&"this store needs no tables, so it was not contacted; 'dblock doctor' tests it");
+        return Ok(());
+    }
+    let pending = session.ask(|store| store.pending_upgrade());
+    match state {
+        Initialized::Created => console.warn(&"the tables were created"),
+        Initialized::Upgraded => console.warn(&"the tables were upgraded"),
+        Initialized::Repaired => {
+            console.warn(&"the tables had run out of fencing tokens and were repaired");
+        }
+        Initialized::Unchanged if matches!(pending, Ok(None)) => {
+            console.warn(&"the tables are up to date");
+        }
+        Initialized::Unchanged => {}
+    }
+    match pending {
+        Ok(None) => {}
+        Ok(Some(finding)) if finding.severity == Severity::Ok => console.warn(&finding.seen),
+        Ok(Some(finding)) => {
+            console.warn(&format_args!("warning: {}; {}", finding.seen, finding.why));
+            console.warn(&finding.remedy.replace('\n', " "));
+        }
+        Err(error) => console.warn(&format_args!(
+            "warning: cannot check whether the tables are complete: {error:#}"
+        )),
+    }
+    Ok(())
 }
 
 /// Returns the schema of the configured store if that has tables, or else of any store that has.

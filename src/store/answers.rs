@@ -96,7 +96,8 @@ pub enum Initialized {
     Created,
     /// Tables of an earlier version were upgraded.
     Upgraded,
-    /// Everything was up to date.
+    /// Nothing was changed. Optional columns or indexes that could not be added may be missing;
+    /// [`Store::examine`](super::Store::examine) names them.
     Unchanged,
     /// The tables had run out of tokens, and have new ones.
     Repaired,

@@ -255,6 +255,13 @@ pub trait Store: Debug + Send {
         Ok(Initialized::Unchanged)
     }
 
+    /// Returns a finding about the columns, tables or indexes that are missing, although locks
+    /// work. [`init`](Store::init) succeeds without some that it cannot add. Changes nothing.
+    #[doc(hidden)]
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        Ok(None)
+    }
+
     /// Checks everything about the store that affects locks. Changes nothing.
     fn examine(&mut self) -> Result<Vec<Finding>> {
         Ok(Vec::new())

@@ -198,6 +198,10 @@ impl<A: Access> Admin for MemoryStore<A> {
         Ok(Initialized::Unchanged)
     }
 
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        Ok(None)
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         Ok(Vec::new())
     }

@@ -105,6 +105,7 @@ pub(super) trait History {
 pub(super) trait Admin {
     fn sweep(&mut self, keep: Duration) -> Result<Swept>;
     fn init(&mut self) -> Result<Initialized>;
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>>;
     fn examine(&mut self) -> Result<Vec<Finding>>;
     fn time(&mut self) -> Result<Option<i64>>;
     fn cluster_id(&mut self) -> Result<Option<String>>;
@@ -289,6 +290,10 @@ impl<B: Backend> Store for B {
 
     fn init(&mut self) -> Result<Initialized> {
         Admin::init(self)
+    }
+
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        Admin::pending_upgrade(self)
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {

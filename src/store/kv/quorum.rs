@@ -511,6 +511,10 @@ impl<C: KvBackend> Admin for Quorum<C> {
         Ok(Initialized::Unchanged)
     }
 
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        Ok(None)
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let answers = self.ask(|server| server.examine())?;
         let snapshot = format!("{} of {} answer", answers.len(), self.servers.len());

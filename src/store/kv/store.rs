@@ -530,6 +530,10 @@ impl<C: KvBackend> Admin for KvStore<C> {
         Ok(Initialized::Unchanged)
     }
 
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        Ok(None)
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         self.begin().cells.examine()
     }

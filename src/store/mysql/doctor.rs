@@ -24,6 +24,8 @@ pub(super) struct ServerFacts {
     pub(super) unusable: Vec<Unusable>,
     /// Why the privileges could not be checked, if so.
     pub(super) hindrance: Option<String>,
+    /// Whether the server is read-only, and so refused the checks of privileges.
+    pub(super) hides_rights: bool,
     /// Whether two queries reached different servers or sessions.
     pub(super) changes_sessions: bool,
     /// Whether the login would fail after a restart of the server.
@@ -361,7 +363,9 @@ fn rights(facts: &ServerFacts) -> Finding {
         );
     }
     if facts.unusable.is_empty() {
-        let seen = if facts.is_mariadb() {
+        let seen = if facts.hides_rights {
+            "not checked, because the server is read-only"
+        } else if facts.is_mariadb() {
             "the account can use all tables"
         } else {
             "the account can use the tables besides dblock_lock, which the trial uses"

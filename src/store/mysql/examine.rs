@@ -35,8 +35,9 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     if facts.has_lost_its_cluster() || !facts.can_lock() {
         return Ok(findings);
     }
-    let found = schema::inspect(client);
-    let found = found.and_then(|missing| schema::check_tokens(client).map(|()| missing.advice()));
+    let found = schema::inspect(client)
+        .and_then(|_| schema::check_tokens(client))
+        .and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
     findings.push(sql::schema_finding(found)?);
     findings.extend(is_usable.then(|| client.growth()).flatten());
@@ -114,7 +115,10 @@ fn privileges(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Resul
             }
             Err(StoreError::Schema(text)) => (text, None),
             // On a read-only server, EXPLAIN fails for every account.
-            Err(StoreError::ReadOnly(_)) => break,
+            Err(StoreError::ReadOnly(_)) => {
+                facts.hides_rights = true;
+                break;
+            }
             // The tables are locked. A later check names the session.
             Err(StoreError::Transient(text)) => {
                 facts.hindrance = Some(text);

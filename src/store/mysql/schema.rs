@@ -14,9 +14,9 @@ use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
 use crate::store::sql::{
-    Assignment, Exchange, Handle, Packet, SqlClient, StatementResult, statements,
+    self, Addition, Assignment, Exchange, Handle, Packet, SqlClient, StatementResult, statements,
 };
-use crate::store::{Initialized, Result, StoreError};
+use crate::store::{Finding, Initialized, Result, StoreError};
 
 /// The statements that create the tables.
 pub(super) const SCHEMA: &str = include_str!("../../../schema.sql");
@@ -25,7 +25,7 @@ pub(super) const SCHEMA: &str = include_str!("../../../schema.sql");
 /// `host`, and grant its rights. The account is locked until somebody sets its password,
 /// which does not belong in a script. Without a user, that part stays a comment.
 pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
-    let database = format!("`{}`", database.replace('`', "``"));
+    let database = identifier(database);
     let begin = format!("CREATE DATABASE IF NOT EXISTS {database};\nUSE {database};\n\n");
     let Some(user) = user else {
         return begin + &SCHEMA.replace("`DATABASE`", &database);
@@ -53,12 +53,19 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
     begin + &granted + &login
 }
 
+fn identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
 pub(super) const LOCKS: &str = "dblock_lock";
 pub(super) const HISTORY: &str = "dblock_history";
 
 /// The mark that lets runs delete old history. `schema.sql` sets it in a new database.
 pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) \
      VALUES ('trim_history', '1') ON DUPLICATE KEY UPDATE value='1'";
+
+/// A session that waits for a table blocks all later ones, including renewals.
+const IMPATIENT: &str = "SET SESSION lock_wait_timeout=1";
 
 /// The columns of the history that a separate statement fills. They are optional.
 const DETAILS: [&str; 4] = ["output", "due", "directory", "details"];
@@ -278,37 +285,77 @@ fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
     Missing(want.lacking(table).filter(is_missed).map(name).collect())
 }
 
+/// How the tables differ from `schema.sql`.
+struct Comparison {
+    /// The tables that do not exist, or that the account cannot see.
+    unseen: Vec<&'static str>,
+    /// The missing columns that can be added.
+    additions: Vec<Addition>,
+    /// Whether only [`DETAILS`] are missing.
+    suffices: bool,
+}
+
+fn compare(client: &mut ReconnectingClient) -> Result<Comparison> {
+    let mut found = Comparison {
+        unseen: Vec::new(),
+        additions: Vec::new(),
+        suffices: true,
+    };
+    for want in TABLES.iter() {
+        let Some(table) = show(client, &want.name)? else {
+            found.unseen.push(&want.name);
+            continue;
+        };
+        for column in want.lacking(&table) {
+            found.suffices &= DETAILS.contains(&&*column.name);
+            if column.can_be_left_out() {
+                let table = &want.name;
+                let name = &column.name;
+                let definition = &column.definition;
+                found.additions.push(Addition {
+                    name: format!("{table}.{name}"),
+                    // Both servers add a column without touching a row.
+                    statement: format!("ALTER TABLE {table} ADD COLUMN {name} {definition}"),
+                });
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
+pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<Finding>> {
+    let found = compare(client)?;
+    if found.additions.is_empty() {
+        return Ok(sql::partly_checked(&found.unseen));
+    }
+    let database: Option<String> = client.ask("SELECT DATABASE()")?.cell(0);
+    let mut preamble = Vec::from_iter(database.map(|name| format!("USE {}", identifier(&name))));
+    preamble.push(IMPATIENT.to_owned());
+    let remedy = sql::for_administrator(&preamble, &found.additions);
+    Ok(sql::incomplete(&found.additions, remedy))
+}
+
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
 pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
-    let mut upgrades = Vec::new();
-    let mut all_exist = true;
-    let mut suffices = true;
-    for want in TABLES.iter() {
-        let table = show(client, &want.name)?;
-        all_exist &= table.is_some();
-        for column in table.iter().flat_map(|table| want.lacking(table)) {
-            suffices &= DETAILS.contains(&&*column.name);
-            // Both servers add a column without touching a row.
-            let table = &want.name;
-            let name = &column.name;
-            let definition = &column.definition;
-            let add = format!("ALTER TABLE {table} ADD COLUMN {name} {definition}");
-            upgrades.extend(column.can_be_left_out().then_some(add));
-        }
-    }
+    let Comparison {
+        unseen,
+        additions,
+        suffices,
+    } = compare(client)?;
+    let all_exist = unseen.is_empty();
     let mut steps = statements(SCHEMA);
     let mut changed = Initialized::Created;
-    if !upgrades.is_empty() {
-        // A session that waits for a table blocks all later ones, including renewals.
-        steps.push("SET SESSION lock_wait_timeout=1".to_owned());
-        steps.extend_from_slice(&upgrades);
+    if !additions.is_empty() {
+        steps.push(IMPATIENT.to_owned());
+        steps.extend(additions.iter().map(|addition| addition.statement.clone()));
         changed = Initialized::Upgraded;
     }
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
     let state = match inspect(client) {
-        Ok(_) if all_exist && upgrades.is_empty() => Initialized::Unchanged,
+        Ok(_) if all_exist && additions.is_empty() => Initialized::Unchanged,
         Ok(_) if all_exist && suffices => match client.exchange_all(&steps) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
             created => created.map(|_| changed)?,

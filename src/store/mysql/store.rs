@@ -248,6 +248,10 @@ impl Admin for MysqlStore {
         schema::init(&mut self.client)
     }
 
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        schema::pending_upgrade(&mut self.client)
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let mut findings = examine::examine(&mut self.client)?;
         if self.row_lock.is_some() {

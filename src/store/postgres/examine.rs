@@ -91,12 +91,13 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let origin = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
     let origin = visible(client, origin, name)?.pop();
     findings.extend(origin.map(|seen| Finding::fine(ORIGIN, seen)));
-    let mut tables = schema_finding(schema::inspect(client))?;
+    let found = schema::check(client).and_then(|()| schema::pending_upgrade(client));
+    let is_usable = found.is_ok();
+    let mut tables = schema_finding(found)?;
     // `dblock init` only adds what is missing.
     if tables.severity == Severity::Failure && !tables.seen.contains("run 'dblock init'") {
         tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
     }
-    let is_usable = tables.severity == Severity::Ok;
     findings.push(tables);
     findings.extend(is_usable.then(|| client.growth()).flatten());
     Ok(findings)

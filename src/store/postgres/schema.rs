@@ -8,8 +8,10 @@ use std::sync::LazyLock;
 use super::client::ReconnectingClient;
 use super::database::user;
 use super::sql::{IMPATIENT, SQL, TRIMMED, identifier};
-use crate::store::sql::{Packet, Result, SqlClient, StatementResult, TextRow, join, statements};
-use crate::store::{Initialized, StoreError};
+use crate::store::sql::{
+    self, Addition, Packet, Result, SqlClient, StatementResult, TextRow, join, statements,
+};
+use crate::store::{Finding, Initialized, StoreError};
 
 /// The statements that create the tables.
 pub(super) const SCHEMA: &str = include_str!("schema.sql");
@@ -238,15 +240,16 @@ fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
     ))
 }
 
-fn check(client: &mut ReconnectingClient) -> Result<()> {
+/// Judges the lock table.
+pub(super) fn check(client: &mut ReconnectingClient) -> Result<()> {
     let answers = client.exchange_all(&describe())?;
     judge([&answers[0], &answers[1], &answers[2]])
 }
 
-/// The missing objects and columns, each with its name and the statement that adds it.
+/// The missing objects and columns.
 struct Missing {
-    objects: Vec<(String, String)>,
-    columns: Vec<(String, String)>,
+    objects: Vec<Addition>,
+    columns: Vec<Addition>,
 }
 
 fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
@@ -271,10 +274,15 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
         let table = SQL.table(column.table);
         let name = column.name;
         let definition = column.definition;
-        let add = format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}");
-        (format!("{table}.{name}"), add)
+        Addition {
+            name: format!("{table}.{name}"),
+            statement: format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}"),
+        }
     };
-    let create = |statement: &String| (SQL.table(created_by(statement)), statement.clone());
+    let create = |statement: &String| Addition {
+        name: SQL.table(created_by(statement)),
+        statement: statement.clone(),
+    };
     Ok(Missing {
         objects: objects.map(create).collect(),
         columns: columns.map(add).collect(),
@@ -293,13 +301,14 @@ pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
     WHERE attname IN ('directory','details') AND attrelid=\
     (SELECT oid FROM pg_class WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
 
-/// Judges the lock table, and returns advice if anything else is missing.
-pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Option<String>> {
-    check(client)?;
+/// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
+pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<Finding>> {
     let Missing { objects, columns } = missing(client)?;
-    let names = objects.into_iter().chain(columns).map(|(name, _)| name);
-    let names = join(names.filter(|name| !CONTEXT.contains(&&**name)), ", ");
-    Ok((!names.is_empty()).then(|| format!("the schema lacks {names}: run 'dblock init'")))
+    let additions = Vec::from_iter(columns.into_iter().chain(objects));
+    // A session that waits for a table blocks all later ones, including renewals.
+    let preamble = ["SET lock_timeout='1s'".to_owned()];
+    let remedy = sql::for_administrator(&preamble, &additions);
+    Ok(sql::incomplete(&additions, remedy))
 }
 
 /// Adds what is missing and touches nothing else, so that an account without the right to
@@ -311,11 +320,17 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
     } = missing(client)?;
     if objects
         .iter()
-        .any(|(name, _)| *name == SQL.table("history"))
+        .any(|object| object.name == SQL.table("history"))
     {
-        objects.push((String::new(), enable_trimming()));
+        objects.push(Addition {
+            name: String::new(),
+            statement: enable_trimming(),
+        });
     }
-    let suffices = objects.is_empty() && columns.iter().all(|(name, _)| CONTEXT.contains(&&**name));
+    let suffices = objects.is_empty()
+        && columns
+            .iter()
+            .all(|column| CONTEXT.contains(&&*column.name));
     let mut state = match (objects.len(), columns.len()) {
         (0, 0) => Initialized::Unchanged,
         (_, 0) => Initialized::Created,
@@ -332,12 +347,12 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         packet.push(IMPATIENT);
         // An event trigger may name its own tables without a schema.
         packet.push("SET LOCAL search_path TO DEFAULT");
-        packet.extend(steps.iter().map(|(_, statement)| statement.clone()));
+        packet.extend(steps.iter().map(|step| step.statement.clone()));
         match client.exchange(&packet).answer(exclusion) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) if suffices => {
                 state = Initialized::Unchanged;
             }
-            Err(StoreError::Denied(why)) if steps[0].1.starts_with("CREATE SCHEMA") => {
+            Err(StoreError::Denied(why)) if steps[0].statement.starts_with("CREATE SCHEMA") => {
                 let (why, _) = why.split_once("; ").unwrap_or((&why, ""));
                 let owner = identifier(user(&client.database.server));
                 return Err(StoreError::Denied(format!(

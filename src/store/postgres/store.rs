@@ -388,6 +388,10 @@ impl Admin for PostgresStore {
         schema::init(&mut self.client)
     }
 
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        schema::pending_upgrade(&mut self.client)
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         examine::examine(&mut self.client)
     }

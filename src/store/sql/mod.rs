@@ -14,6 +14,7 @@
 //! | `store.rs` | [`SqlStore`]: the schedules and the history of the stores with a server |
 //! | `state.rs` | what such a store remembers between calls |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
+//! | `upgrade.rs` | the findings about tables of an earlier version |
 
 mod columns;
 mod dialect;
@@ -26,17 +27,19 @@ mod statements;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 mod store;
 mod tables;
+mod upgrade;
 
 pub(super) use super::error::Result;
 pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
-    LockTable, after_grant, age_to_trim, holders, is_for_a_job, read_row, renewed, schema_finding,
-    statements, still_held, unless_rival_is_locked,
+    LockTable, after_grant, age_to_trim, holders, is_for_a_job, read_row, renewed, statements,
+    still_held, unless_rival_is_locked,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use state::SqlState;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use store::{LastRecords, SqlStore};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};
+pub(super) use upgrade::{Addition, for_administrator, incomplete, partly_checked, schema_finding};

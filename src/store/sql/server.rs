@@ -13,7 +13,7 @@ use crate::lock::{
     Acquired, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row, SHARED_SLOTS,
     SLOTS_MAX, State,
 };
-use crate::store::{Finding, Page, Result, Retention, StoreError};
+use crate::store::{Page, Result, Retention, StoreError};
 
 /// Access to the lock table.
 pub(crate) trait LockTable: Tables + SqlClient {
@@ -208,30 +208,4 @@ pub(crate) fn statements(schema: &str) -> Vec<String> {
         .map(|statement| statement.trim().to_owned())
         .filter(|statement| !statement.is_empty())
         .collect()
-}
-
-/// Turns the check of the tables, with its advice about missing columns, into a finding.
-pub(crate) fn schema_finding(found: Result<Option<String>>) -> Result<Finding> {
-    Ok(match found {
-        Ok(None) => Finding::fine("schema", "the tables are up to date"),
-        Ok(Some(text)) => Finding::warning(
-            "schema",
-            text,
-            "locks work without these columns, but their data is not recorded",
-            "run 'dblock init' with an account that may alter tables",
-        ),
-        Err(StoreError::Schema(text)) => Finding::failure(
-            "schema",
-            text,
-            "dblock refuses all locks, because they might not exclude",
-            "run 'dblock init' with an account that may create and alter tables",
-        ),
-        Err(error) if error.is_retryable() => Finding::warning(
-            "schema",
-            error.to_string(),
-            "the tables could not be checked",
-            "see the other findings, and run 'dblock doctor' again",
-        ),
-        Err(error) => return Err(error),
-    })
 }

@@ -5,8 +5,8 @@
 
 use rusqlite::{Connection, TransactionBehavior};
 
-use crate::store::Initialized;
-use crate::store::sql::join;
+use crate::store::sql::{self, Addition, join};
+use crate::store::{Finding, Initialized};
 
 /// The file's `user_version`. A dblock refuses files with a later one: raise it with
 /// a change that earlier dblocks cannot work with. A new table is not such a change,
@@ -181,6 +181,24 @@ pub(super) fn is_complete(connection: &Connection) -> rusqlite::Result<bool> {
     Ok(missing(connection, &TABLES)?.is_empty())
 }
 
+/// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade). Only a user who may not
+/// write to the file finds columns missing.
+pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Option<Finding>> {
+    let remedy = "run 'dblock init' as a user who may write to the file".to_owned();
+    if let Some(finding) = sql::incomplete(&missing(connection, &TABLES)?, remedy) {
+        return Ok(Some(finding));
+    }
+    Ok((!is_indexed(connection)?).then(|| {
+        Finding::warning(
+            "history",
+            "the history has no index by key",
+            "'dblock status' is slow, and runs delete no old history",
+            "run 'dblock init' while no job runs, as a user who may write to the file: it locks \
+             the file for some seconds",
+        )
+    }))
+}
+
 /// Returns whether to trust a schedule that only [`SCHEDULE_COPY`] has: not once the
 /// second release has used the file, whose `retire` leaves the copy behind. That release is
 /// the only one that adds a column to [`COUNTER`].
@@ -217,7 +235,8 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
     // Only a query makes SQLite notice that its copy of the schema is out of date.
     transaction.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))?;
     let is_new = !transaction.table_exists(None, "dblock_lock")?;
-    let mut steps = missing(&transaction, &TABLES)?;
+    let additions = missing(&transaction, &TABLES)?.into_iter();
+    let mut steps = Vec::from_iter(additions.map(|addition| addition.statement));
     if !transaction.table_exists(None, HISTORY.name)? {
         steps.push(ENABLE_TRIMMING.to_owned());
     }
@@ -235,21 +254,27 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
     })
 }
 
-/// Returns the statements that create the missing parts of these tables. It consults the
+/// Returns the missing parts of these tables. It consults the
 /// schema in SQLite's memory: to compile a query would take longer than opening the file.
-fn missing(connection: &Connection, tables: &[Definition]) -> rusqlite::Result<Vec<String>> {
+fn missing(connection: &Connection, tables: &[Definition]) -> rusqlite::Result<Vec<Addition>> {
     let mut steps = Vec::new();
     for table in tables {
         let name = table.name;
         let columns = table.columns.iter();
         if !connection.table_exists(None, name)? {
             let columns = join(columns.map(|(name, kind)| format!("{name} {kind}")), ", ");
-            steps.push(format!("CREATE TABLE {name} ({columns}{}", table.rest));
+            steps.push(Addition {
+                name: name.to_owned(),
+                statement: format!("CREATE TABLE {name} ({columns}{}", table.rest),
+            });
             continue;
         }
         for &(column, kind) in columns {
             if !connection.column_exists(None, name, column)? {
-                steps.push(format!("ALTER TABLE {name} ADD COLUMN {column} {kind}"));
+                steps.push(Addition {
+                    name: format!("{name}.{column}"),
+                    statement: format!("ALTER TABLE {name} ADD COLUMN {column} {kind}"),
+                });
             }
         }
     }
@@ -286,7 +311,9 @@ mod tests {
         };
         let steps = missing(&file, &[later, SKIP]).expect("columns");
         assert_eq!(steps.len(), 2, "{steps:?}");
-        file.execute_batch(&steps.join(";")).expect("an upgrade");
+        for step in steps {
+            file.execute_batch(&step.statement).expect("an upgrade");
+        }
         let rows = "SELECT * FROM dblock_waiter WHERE later = 'none'";
         assert!(file.prepare(rows).and_then(|mut rows| rows.exists([])) == Ok(true));
         assert_eq!(complete(&mut file), Ok(Initialized::Unchanged));

@@ -392,7 +392,7 @@ impl Admin for SqliteStore {
     fn init(&mut self) -> Result<Initialized> {
         let (mut open, mut state) = open(&self.path, self.limits.call)?;
         // Indexing a large file takes longer than a lease may have left. Locks work without
-        // the index, and `doctor` reports that it is missing.
+        // the index, and `pending_upgrade` reports that it is missing.
         if !open.is_indexed
             && !self.holders(None)?.iter().any(Holder::is_running)
             && schema::index(&mut open.connection).is_ok()
@@ -403,24 +403,33 @@ impl Admin for SqliteStore {
         Ok(state)
     }
 
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        let path = self.path.clone();
+        self.read(|tx| {
+            schema::pending_upgrade(&tx.file.connection).map_err(|error| fault(&path, &error))
+        })
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         // Changes nothing, but fails for a user who may only read.
         let write = "DELETE FROM dblock_lock WHERE 0";
-        match self.transact(Immediate, |tx| tx.write(write).map(|_| tx.file.is_indexed)) {
-            Err(error) if !error.is_retryable() => Ok(vec![Finding::failure(
-                WRITABLE,
-                error.to_string(),
-                "no lock can be acquired",
-                "fix this, or choose another file",
-            )]),
-            Ok(false) => Ok(vec![Finding::warning(
-                "history",
-                "it has no index by key",
-                "'dblock status' is slow, and runs delete no old history",
-                "run 'dblock init' while no job runs: it locks the file for some seconds",
-            )]),
-            Ok(true) => self.read(|tx| Ok(Vec::from_iter(tx.growth()))),
+        match self.transact(Immediate, |tx| tx.write(write)) {
+            Err(error) if !error.is_retryable() => {
+                let failure = Finding::failure(
+                    WRITABLE,
+                    error.to_string(),
+                    "no lock can be acquired",
+                    "fix this, or choose another file",
+                );
+                // The failure also explains a file that cannot be read.
+                let pending = Admin::pending_upgrade(self).unwrap_or_default();
+                Ok([failure].into_iter().chain(pending).collect())
+            }
             Err(error) => Err(error),
+            Ok(_) => match Admin::pending_upgrade(self)? {
+                Some(pending) => Ok(vec![pending]),
+                None => self.read(|tx| Ok(Vec::from_iter(tx.growth()))),
+            },
         }
     }
 

@@ -340,9 +340,7 @@ fn tables_without_a_column_for_output_work_as_before() {
         .arg("init")
         .run()
         .code(0)
-        .one_line(&["up to date"]);
-    let doctor = store.dblock().arg("doctor").run();
-    assert!(!doctor.text().contains("earlier version"), "{doctor:?}");
+        .says(&["lack dblock_history.output"]);
     let upgrade = store.administrator().arg("init");
     upgrade.run().code(0).one_line(&["upgraded"]);
 }

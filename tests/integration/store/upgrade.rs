@@ -1,8 +1,11 @@
 //! Tables of an older or newer version keep working, and `dblock init` upgrades them while jobs
 //! run.
 
+use crate::commands::doctor::doctor;
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output};
+use crate::support::ports::free_port;
+use crate::support::postgres::Postgres;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE};
@@ -59,6 +62,113 @@ fn init_says_that_it_has_upgraded_an_older_lock_file() {
     let init = || store.dblock().arg("init").run().code(0);
     init().one_line(&["upgraded"]);
     init().one_line(&["up to date"]);
+}
+
+/// The columns that the releases have added, the latest first.
+const ADDED: [&str; 4] = ["details", "directory", "due", "output"];
+
+/// Returns the doctor's finding about the tables.
+fn schema_finding(store: &TestStore) -> serde_json::Value {
+    let findings = doctor(&store.url()).run().code(0).json();
+    let mut findings = findings.as_array().expect("an array").iter();
+    let found = findings.find(|finding| finding["check"] == "schema");
+    found.expect("a finding about the tables").clone()
+}
+
+/// Drops columns, and checks that an account that may not add them learns what an administrator
+/// has to run.
+fn assert_statements_cure(store: &TestStore, columns: &[&str], administrator: Dblock) {
+    for column in columns {
+        store.query(&format!("ALTER TABLE dblock_history DROP COLUMN {column}"));
+    }
+    store.run("k").job("true").run().code(0).quiet();
+    let finding = schema_finding(store);
+    assert_eq!(finding["severity"], "warning", "{finding}");
+    let text = |name: &str| finding[name].as_str().expect("a text");
+    let init = || store.dblock().arg("init").run().code(0);
+    let said = init().says(&[
+        text("seen"),
+        "not recorded",
+        &text("remedy").replace('\n', " "),
+    ]);
+    assert!(!said.told().contains("up to date"), "{said:?}");
+    for column in columns {
+        assert!(
+            text("seen").contains(&format!("history.{column} (")),
+            "{finding}"
+        );
+    }
+
+    let (_, statements) = said.told().split_once("database: ").expect("statements");
+    administrator.stdin(statements).run().code(0);
+    init().one_line(&["up to date"]);
+    assert_eq!(schema_finding(store)["severity"], "ok");
+}
+
+fn psql(store: &TestStore) -> Dblock {
+    let psql = Dblock::program(Postgres::program("psql")).env("PGPASSWORD", PASSWORD);
+    psql.args(["--set=ON_ERROR_STOP=on", &store.pg().admin_url()])
+}
+
+#[test]
+fn an_account_that_may_not_alter_tables_gets_the_statements_for_mysql() {
+    let store = TestStore::on_one_server();
+    let socket = format!("--socket={}", store.database().server().socket().display());
+    for columns in [&ADDED[..1], &ADDED] {
+        let mariadb = Dblock::program("mariadb").args(["--no-defaults", "--user=root", &socket]);
+        assert_statements_cure(&store, columns, mariadb);
+    }
+}
+
+#[test]
+fn an_account_that_does_not_own_the_tables_gets_the_statements_for_postgres() {
+    let store = TestStore::postgres();
+    for columns in [&ADDED[..1], &ADDED[..3]] {
+        assert_statements_cure(&store, columns, psql(&store));
+    }
+}
+
+#[test]
+fn doctor_prints_the_statement_for_a_missing_index() {
+    let store = TestStore::postgres();
+    store.pg().query("DROP INDEX dblock.history_key");
+    let finding = schema_finding(&store);
+    assert_eq!(finding["seen"], "the tables lack dblock.history_key");
+    let remedy = finding["remedy"].as_str().expect("a text");
+    let (_, statements) = remedy.split_once('\n').expect("statements");
+    psql(&store).stdin(statements).run().code(0);
+    assert_eq!(schema_finding(&store)["severity"], "ok");
+}
+
+#[test]
+fn doctor_does_not_call_a_missing_table_up_to_date() {
+    let store = TestStore::on_one_server();
+    store.query("DROP TABLE dblock_skip");
+    let seen = "cannot check dblock_skip; the other tables are up to date";
+    assert_eq!(schema_finding(&store)["seen"], seen);
+}
+
+#[test]
+fn init_names_the_index_that_it_leaves_out_while_a_job_runs() {
+    let store = TestStore::embedded();
+    store.run("k").job("true").run().code(0);
+    store.query("DROP INDEX dblock_history_key");
+    store.query("CREATE TABLE ballast AS SELECT zeroblob(17000000)");
+    let gate = store.gate();
+    let holder = store.run("k").hold(&gate.wait());
+    let init = || store.dblock().arg("init").run().code(0);
+    let said = init().says(&["no index", "is slow", "while no job runs"]);
+    assert!(!said.told().contains("up to date"), "{said:?}");
+    gate.open();
+    holder.wait().code(0);
+    init().one_line(&["upgraded"]);
+}
+
+#[test]
+fn init_does_not_vouch_for_a_store_without_tables() {
+    let url = format!("redis://127.0.0.1:{}", free_port());
+    let init = Dblock::unconfigured().args(["init", "--url", &url]);
+    init.run().code(0).one_line(&["not contacted"]);
 }
 
 #[test]

@@ -1,0 +1,99 @@
+//! What the tables of an earlier version lack, and how `init` and `doctor` report it.
+
+use super::dialect::join;
+use crate::store::{Finding, Result, StoreError};
+
+const CHECK: &str = "schema";
+
+/// A column, table or index that is missing.
+#[derive(Debug)]
+pub(crate) struct Addition {
+    /// With its table, if it is a column.
+    pub(crate) name: String,
+    /// The statement that adds it.
+    pub(crate) statement: String,
+}
+
+impl Addition {
+    /// Returns what the column is for, if it is one that a separate statement fills. Runs leave
+    /// such a column out without a warning.
+    fn purpose(&self) -> Option<&'static str> {
+        let (_, column) = self.name.split_once("history.")?;
+        match column {
+            "output" => Some("the last lines of a failed job"),
+            "due" => Some("a run's due time"),
+            "directory" => Some("a run's directory, without which no rerun is suggested"),
+            "details" => Some("whether a run was stopped or started again, and its options"),
+            _ => None,
+        }
+    }
+
+    fn description(&self) -> String {
+        match self.purpose() {
+            Some(purpose) => format!("{} ({purpose})", self.name),
+            None => self.name.clone(),
+        }
+    }
+
+    fn is_index(&self) -> bool {
+        self.statement.starts_with("CREATE INDEX")
+    }
+}
+
+/// Returns the warning about these additions, if there are any. It is no failure, because locks
+/// work without them.
+pub(crate) fn incomplete(additions: &[Addition], remedy: String) -> Option<Finding> {
+    if additions.is_empty() {
+        return None;
+    }
+    let names = join(additions.iter().map(Addition::description), ", ");
+    let why = if additions.iter().any(Addition::is_index) {
+        "locks work, but searches are slow without their index, and missing columns are not filled"
+    } else {
+        "locks work, but these facts are not recorded"
+    };
+    let seen = format!("the tables lack {names}");
+    Some(Finding::warning(CHECK, seen, why, remedy))
+}
+
+/// Returns the remedy on a server. `preamble` has the statements that an administrator's session
+/// needs first.
+pub(crate) fn for_administrator(preamble: &[String], additions: &[Addition]) -> String {
+    let statements = preamble
+        .iter()
+        .chain(additions.iter().map(|addition| &addition.statement));
+    format!(
+        "run 'dblock init' with an account that may alter the tables, or ask an administrator \
+         to run this in dblock's database:\n{};",
+        join(statements.cloned(), ";\n")
+    )
+}
+
+/// Turns the check of the tables, with its own finding if it has one, into a finding.
+pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> {
+    Ok(match found {
+        Ok(None) => Finding::fine(CHECK, "the tables are up to date"),
+        Ok(Some(finding)) => finding,
+        Err(StoreError::Schema(text)) => Finding::failure(
+            CHECK,
+            text,
+            "dblock refuses all locks, because they might not exclude",
+            "run 'dblock init' with an account that may create and alter tables",
+        ),
+        Err(error) if error.is_retryable() => Finding::warning(
+            CHECK,
+            error.to_string(),
+            "the tables could not be checked",
+            "see the other findings, and run 'dblock doctor' again",
+        ),
+        Err(error) => return Err(error),
+    })
+}
+
+/// Returns the finding for tables that are complete as far as the account can see. The check of
+/// its privileges has the warning.
+pub(crate) fn partly_checked(unseen: &[&str]) -> Option<Finding> {
+    let names = unseen.join(", ");
+    let seen = format!("cannot check {names}; the other tables are up to date");
+    (!unseen.is_empty()).then(|| Finding::fine(CHECK, seen))
+}
