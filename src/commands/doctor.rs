@@ -37,6 +37,7 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
         read_jobs(session)?
     };
     let mut others = vec![this_host];
+    others.extend(jobs.gap.as_deref().map(checks::unread_jobs));
     others.extend(checks::jobs(&jobs.troubles()));
     others.extend(checks::suspicions(&jobs.schedules));
     others.extend(checks::absent_favourites(&jobs.schedules));
@@ -144,8 +145,11 @@ impl Hosts {
 
 fn read_jobs(session: Session) -> Result<Overview, Error> {
     let mut session = session.without_retries()?;
-    // If this fails, another finding has the reason.
-    Ok(survey(&mut session, &RowFilter::default()).unwrap_or_default())
+    let jobs = survey(&mut session, &RowFilter::default());
+    Ok(jobs.unwrap_or_else(|error| Overview {
+        gap: Some(format!("the keys ({error:#})")),
+        ..Overview::default()
+    }))
 }
 
 /// Reports the mistakes in the user's own crontab.

@@ -48,7 +48,13 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
 fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
     let mut listed = filter.clone();
     listed.former_keys = FormerKeys::None;
-    let diagnoses = listing::survey(session, &listed)?.diagnoses;
+    let overview = listing::survey(session, &listed)?;
+    if let Some(gap) = &overview.gap {
+        // The array has no place for this.
+        let advice = format_args!("diagnoses may be missing: cannot read {gap}");
+        session.console.advise(&advice);
+    }
+    let diagnoses = overview.diagnoses;
     let waiters = waiters(session, filter)?;
     let mut array = output::JsonArray::default();
     let all_held = each_page(session, filter, |rows| {

@@ -199,6 +199,16 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     findings
 }
 
+/// Says what could not be read, because no finding about jobs would mean that all are well.
+pub(super) fn unread_jobs(gap: &str) -> Finding {
+    Finding::warning(
+        "examination",
+        format!("cannot read {gap}"),
+        "jobs in trouble may not be listed",
+        "see the other findings, and run the doctor again",
+    )
+}
+
 /// A suspicion is no warning, because the fleet may well be correct.
 pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
     let note = |schedule: &ScheduleState| {

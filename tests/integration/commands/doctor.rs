@@ -129,7 +129,10 @@ fn a_read_only_server_is_a_fault_unless_another_one_is_there() {
     replica.execute("SET GLOBAL read_only=1");
     complains(doctor(&database.url()), 78, &[("writable", "failure")]);
     let both = database.url_over(&[replica.port(), primary.port()]);
-    complains(doctor(&both), 0, &[]);
+    let found = complains(doctor(&both), 0, &[]);
+    let admits =
+        |(check, _, seen): &(String, _, String)| check == "rights" && seen.contains("not checked");
+    assert!(found.iter().any(admits), "{found:?}");
     let one_is_gone = database.url_over(&[free_port(), primary.port()]);
     complains(doctor(&one_is_gone), 0, &[("reachable", "warning")]);
     drop(twin);
@@ -137,6 +140,30 @@ fn a_read_only_server_is_a_fault_unless_another_one_is_there() {
     replica.execute("SET GLOBAL read_only=0");
     replica.execute("SET GLOBAL TRANSACTION READ ONLY");
     complains(doctor(&database.url()), 78, &[("writable", "failure")]);
+}
+
+#[test]
+fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs() {
+    let store = TestStore::postgres();
+    store
+        .run("k")
+        .args(["--every", "1h"])
+        .job("exit 1")
+        .run()
+        .code(1);
+    let mut migration = store.pg().connect();
+    migration.query("BEGIN; LOCK TABLE dblock.history");
+    let briefly = ["--connect-timeout", "1s"];
+    let status = store
+        .dblock()
+        .args(["status", "--json", "-v"])
+        .args(briefly);
+    status.run().says(&["diagnoses may be missing"]);
+    let found = findings(doctor(&store.url()).args(briefly), 0);
+    assert!(
+        complaints(&found).contains(&("examination", "warning")),
+        "{found:?}"
+    );
 }
 
 #[test]
