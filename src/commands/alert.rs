@@ -3,6 +3,9 @@
 //! Every host compares the keys with the receiver's ledger. One that finds a change takes the
 //! ledger's lock, delivers a batch of changes, and only then records that batch. So a host that dies
 //! or fails in between causes a second message at worst, and never the loss of one.
+//!
+//! A store that is read-only or full still answers. So an outage ends only when this host has been
+//! granted that lock, and has written the ledger.
 
 mod files;
 mod ledger_lock;
@@ -56,6 +59,7 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         memory_file,
         filter: RowFilter::matching(args.r#match.as_deref()),
         away_since: outage.since(),
+        first_failure: None,
         started: clock::now(),
         has_seen_progress: false,
         outage,
@@ -102,6 +106,8 @@ struct Alert {
     outage: OutageMark,
     /// The beginning of an outage that the receiver has been told of.
     away_since: Option<HostTime>,
+    /// When the store first failed during this start.
+    first_failure: Option<(Tick, HostTime)>,
     started: Tick,
     /// Whether another host has told the receiver something since this one started.
     has_seen_progress: bool,
@@ -116,14 +122,19 @@ enum Round {
 
 impl Alert {
     fn report_or_wait_for_store(&mut self) -> Result<Exit, Error> {
-        let mut first_failure = None;
+        let memory_at_start = self.memory.clone();
         loop {
             let error = match self.report() {
                 Ok(Round::Finished(exit)) => return Ok(exit),
                 Ok(Round::Outdated) => continue,
                 Err(error) => error.downcast::<StoreError>()?,
             };
-            let (began, since) = *first_failure.get_or_insert((clock::now(), clock::host_time()));
+            if self.away_since.is_some() {
+                // If only a write has failed, the memory has the outage as over.
+                self.memory.clone_from(&memory_at_start);
+            }
+            let now = (clock::now(), clock::host_time());
+            let (began, since) = *self.first_failure.get_or_insert(now);
             let may_pass = error.is_outage() && clock::now() - began < TOLERATED_OUTAGE;
             if self.away_since.is_some() || !may_pass {
                 self.report_outage(self.away_since.unwrap_or(since), &error)?;
@@ -131,6 +142,11 @@ impl Alert {
             }
             clock::pause(RETRY);
         }
+    }
+
+    /// Returns whether an outage has begun, even one that is too short to have been reported.
+    fn is_outage_pending(&self) -> bool {
+        self.away_since.is_some() || self.first_failure.is_some()
     }
 
     /// Tells of an outage when it begins, and again if it outlasts the maintenance that has excused it.
@@ -168,28 +184,43 @@ impl Alert {
         self.memory.maintenance_end = self.announced_end(&overview)?;
         self.memory.observe(&overview, &known, self.away_since, now);
         let updates = updates_for(&key, &known, &overview, &self.memory, now);
+        let is_up_to_date = updates.is_empty() && stored.outdated.is_empty();
         // If a host has died with the lock, it is taken over, or its lease would stay in `status`.
-        if updates.is_empty() && stored.outdated.is_empty() && self.session.rows(&key)?.is_empty() {
-            self.deliver(&[], || {})?;
-            self.memory.last_report = Some(now);
-            return Ok(Round::Finished(Exit::SUCCESS));
+        if is_up_to_date && !self.is_outage_pending() && self.session.rows(&key)?.is_empty() {
+            return self.finish_without_updates(now);
         }
 
         let settings = self.session.settings()?;
         let lock = LedgerLock::take(&key, settings, self.started + TIMEOUT)?;
-        let current = ledgers::read(&mut self.session, &key)?;
+        let mut current = ledgers::read(&mut self.session, &key)?;
         let is_overtaken = self.has_told_any(&updates, &stored.ledger, &current.ledger)?;
         self.has_seen_progress |= is_overtaken;
         match lock {
             Err(holders) => Ok(Round::Finished(self.give_up(&updates, &holders))),
             Ok(_) if is_overtaken || current.ledger != stored.ledger => Ok(Round::Outdated),
-            Ok(lock) => {
+            Ok(mut lock) => {
+                if self.is_outage_pending() {
+                    ledgers::try_writing(&mut self.session, &key, &mut current.ledger)?;
+                    lock.keep();
+                }
+                if is_up_to_date {
+                    // Each host tells of the store's return, and they need not wait for each other.
+                    drop(lock);
+                    return self.finish_without_updates(now);
+                }
                 if self.tell(&updates, current, lock)? {
                     self.memory.last_report = Some(now);
                 }
                 Ok(Round::Finished(Exit::SUCCESS))
             }
         }
+    }
+
+    /// Ends a round in which only the store's return may be news.
+    fn finish_without_updates(&mut self, now: StoreTime) -> Result<Round, Error> {
+        self.deliver(&[], || {})?;
+        self.memory.last_report = Some(now);
+        Ok(Round::Finished(Exit::SUCCESS))
     }
 
     /// Reads the keys that may be in trouble, and those that the receiver knows of.
@@ -287,9 +318,11 @@ impl Alert {
         let has_outage_to_end = self.away_since.is_some();
         for batch in self.receiver.batches(updates, has_outage_to_end.into()) {
             if is_recording {
-                // If this fails, the message is still worth delivering.
-                self.record_attempt(batch, &mut stored.ledger, &mut lock)
-                    .ok();
+                let recorded = self.record_attempt(batch, &mut stored.ledger, &mut lock);
+                // If this fails, the message is still worth delivering, unless it calls the store back.
+                if self.away_since.is_some() {
+                    recorded?;
+                }
             }
             let was_delivered = self.deliver(batch, || lock.keep())?;
             if is_recording && let Err(error) = self.record(batch, &mut stored, &mut lock) {

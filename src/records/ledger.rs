@@ -228,6 +228,13 @@ impl Ledger {
         })
     }
 
+    /// Returns the slot of the first page, and adds an empty one if there is none.
+    pub(crate) fn ensure_first_page(&mut self) -> u16 {
+        let slot = LEDGER_SLOTS.start;
+        self.pages.entry(slot).or_default();
+        slot
+    }
+
     /// Writes some pages into the rows of the ledger's key. A page stays even if it is empty:
     /// without its revision, an old copy on a server that was away would count as the newest.
     pub(crate) fn write(&self, key: &Key, slots: &[u16], rows: &mut Rows, now: Now) {

@@ -102,6 +102,7 @@ mod output {
 }
 mod commands {
     mod alert;
+    mod alert_without_writes;
     mod block;
     mod check;
     mod completions;

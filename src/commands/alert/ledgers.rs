@@ -49,3 +49,13 @@ pub(super) fn write(
     }
     Ok(())
 }
+
+/// Writes one page as it is, to learn whether the store accepts that.
+pub(super) fn try_writing(
+    session: &mut Session,
+    key: &Key,
+    ledger: &mut Ledger,
+) -> Result<(), Error> {
+    let slots = BTreeSet::from([ledger.ensure_first_page()]);
+    write(session, key, ledger, slots, || {})
+}
