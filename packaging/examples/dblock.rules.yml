@@ -26,20 +26,50 @@ groups:
           severity: warning
         annotations:
           summary: "No host exports dblock's metrics"
-      - alert: DblockJobInTrouble
+      # 0 is none, 1 maintenance, 2 a warning and 3 critical. Hosts of 0.2.3 or older export only
+      # the diagnosis, which counts if no newer host reports the key.
+      - record: key:dblock_key_severity:max
         expr: |
           max without (instance) (
-            dblock_key_trouble{diagnosis!~"MISSED|MISMATCH"}
+            dblock_key_severity
+              unless ignoring (key) time() - dblock_collected_timestamp_seconds > 600
+          )
+          or
+          max without (instance, diagnosis) (
+            (
+              3 * dblock_key_trouble{diagnosis!~"MISSED|MISMATCH"}
+                or 2 * dblock_key_trouble{diagnosis="MISMATCH"}
+            )
+              unless ignoring (key, diagnosis) time() - dblock_collected_timestamp_seconds > 600
+          )
+      # A job that keeps failing is not critical during each new try, so `for` would begin again
+      # and again. This fires after five critical minutes within an hour, and until there has been
+      # none for 15 minutes.
+      - alert: DblockJobInTrouble
+        expr: |
+          count_over_time((key:dblock_key_severity:max == 3)[1h:1m]) > 5
+          and max_over_time(key:dblock_key_severity:max[15m]) == 3
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.key }} does not succeed; see dblock status"
+      - alert: DblockJobWarning
+        expr: |
+          key:dblock_key_severity:max == 2
+          unless ignoring (alertname, alertstate, severity) ALERTS{alertname="DblockJobInTrouble"}
+          unless max without (instance, diagnosis) (
+            dblock_key_trouble{diagnosis="MISMATCH"}
               unless ignoring (key, diagnosis) time() - dblock_collected_timestamp_seconds > 600
           )
         for: 5m
         labels:
-          severity: critical
+          severity: warning
         annotations:
-          summary: "{{ $labels.key }} is {{ $labels.diagnosis }}; see dblock status"
+          summary: "{{ $labels.key }} is slow, or its runs were stopped; see dblock status"
       - alert: DblockJobMismatch
         expr: |
-          max without (instance, diagnosis) (
+          key:dblock_key_severity:max == 2
+          and max without (instance, diagnosis) (
             dblock_key_trouble{diagnosis="MISMATCH"}
               unless ignoring (key, diagnosis) time() - dblock_collected_timestamp_seconds > 600
           )
@@ -49,7 +79,8 @@ groups:
         annotations:
           summary: "The starts of {{ $labels.key }} do not fit its line; see dblock status"
       # The series appears with a key's first miss, which increase() would not count. So it is
-      # compared with its value of an hour ago, or the last one before an outage.
+      # compared with its value of an hour ago, or the last one before an outage. Misses that follow
+      # nothing worse than maintenance are left out.
       - alert: DblockJobMissed
         expr: |
           max without (instance) (
@@ -67,6 +98,7 @@ groups:
                 unless ignoring (key) time() - dblock_collected_timestamp_seconds > 600
             )[1d:15m] offset 1h
           )
+          unless max_over_time(key:dblock_key_severity:max[2h]) == 1
         labels:
           severity: warning
         annotations:

@@ -23,10 +23,13 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::condition::KeyCondition;
+use self::memory::Causes;
 pub(crate) use self::memory::HostMemory;
 pub(crate) use self::notice::{KeyUpdate, Notice, Problem};
 use super::mismatch;
 use super::overview::Overview;
+use super::trouble::AlertSeverity;
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
 use crate::system::moment::StoreTime;
@@ -68,6 +71,20 @@ pub(crate) fn updates_for(
     updates
 }
 
+/// Returns the severity with which a key's trouble would be reported to a new receiver, by a host
+/// that remembers no outage and no restore. Missed due times and restarts are past, and have none.
+pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverity> {
+    if !is_job(key) {
+        return None;
+    }
+    KeyCondition::of(overview, key, Causes::default()).severity()
+}
+
+/// The lease of a host that has died while it told a receiver is no job in trouble.
+fn is_job(key: &Key) -> bool {
+    !Ledger::is_key(key)
+}
+
 /// Returns the keys that have a schedule or trouble, and those that the receiver knows of.
 fn keys_to_compare<'a>(
     overview: &'a Overview,
@@ -76,7 +93,6 @@ fn keys_to_compare<'a>(
     let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
     keys.extend(overview.diagnoses.keys());
     keys.extend(known);
-    // The lease of a host that has died while it told a receiver is no job in trouble.
-    keys.retain(|key| !Ledger::is_key(key));
+    keys.retain(|key| is_job(key));
     keys
 }

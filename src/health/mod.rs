@@ -16,7 +16,7 @@ mod rules;
 pub(crate) mod suggestions;
 mod trouble;
 
-pub(crate) use alerts::{HostMemory, KeyUpdate, Notice, Problem, updates_for};
+pub(crate) use alerts::{HostMemory, KeyUpdate, Notice, Problem, severity_of, updates_for};
 pub(crate) use check::{CheckResult, Level, SuccessAge};
 pub(crate) use deadlock::Deadlock;
 pub(crate) use diagnosis::{Diagnosis, NextStep};

@@ -4,10 +4,11 @@
 //! keys that the user named and some in trouble become labels, which bounds their number.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use crate::health::{Facts, Overview, Trouble};
+use crate::health::{AlertSeverity, Facts, Overview, Trouble, severity_of};
 use crate::lock::{Grant, Holder, Key};
 use crate::output::text::plain;
 use crate::system::moment::{AnyTime, HostTime, StoreTime};
@@ -39,6 +40,7 @@ type Metric = (&'static str, &'static str, Vec<Sample>);
 pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
     let mut metrics = liveness(true, overview.now);
     metrics.extend(totals(overview, named));
+    metrics.push(severities(overview, named));
     metrics.extend(misses(overview, named));
     if !named.is_empty() {
         metrics.extend(by_key(named));
@@ -101,6 +103,28 @@ fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&
     let entries = entries.into_iter().enumerate();
     let kept = entries.filter(|(place, (key, _))| *place < UNNAMED || is_named(key));
     kept.map(|(_, entry)| entry).collect()
+}
+
+/// Returns the severities of the named keys, and of all that `dblock_key_trouble` has, even if that is
+/// 0: the shipped rules take a diagnosis without a severity for that of an earlier version.
+fn severities(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
+    let troubles = labelled(overview.troubles(), named);
+    let mut keys = BTreeSet::from_iter(troubles.into_iter().map(|(key, _)| key));
+    keys.extend(named.iter().map(|named| named.facts.key));
+    let sample_of = |key: &Key| {
+        let value = match severity_of(overview, key) {
+            None => 0,
+            Some(AlertSeverity::Info) => 1,
+            Some(AlertSeverity::Warning) => 2,
+            Some(AlertSeverity::Critical) => 3,
+        };
+        sample(&[("key", key)], value)
+    };
+    (
+        "dblock_key_severity",
+        "Severity of this key's trouble: 0 none, 1 info, 2 warning, 3 critical.",
+        keys.into_iter().map(sample_of).collect(),
+    )
 }
 
 /// Returns the misses of the named keys, and of those that have missed last.

@@ -4,6 +4,7 @@
 mod alerts;
 mod ci;
 mod pipelines;
+mod prometheus_rules;
 mod readme;
 
 use std::fs::{self, Permissions};

@@ -7,7 +7,7 @@ use super::notice::Problem;
 use crate::health::diagnosis::Diagnosis;
 use crate::health::facts::Facts;
 use crate::health::overview::Overview;
-use crate::health::trouble::{Alerting, Trouble};
+use crate::health::trouble::{AlertSeverity, Alerting, Trouble};
 use crate::lock::{Holder, Key};
 use crate::output::sentences::{at_host, end_of, note};
 use crate::schedule::{ScheduleState, is_usual};
@@ -48,7 +48,13 @@ impl KeyCondition {
             return Self::Undecided;
         }
         if let Some(planned) = describe_maintenance(kind, facts) {
-            return Self::InMaintenance(Problem::planned(planned));
+            let mut problem = Problem::planned(planned);
+            // The block hides the diagnosis of a run that has failed before or during it.
+            if facts.has_failed() {
+                problem.severity = AlertSeverity::Critical;
+                problem.diagnosis.headline += ", and its last run has failed";
+            }
+            return Self::InMaintenance(problem);
         }
         let told = match causes.outage.filter(|it| it.explains(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
@@ -59,6 +65,13 @@ impl KeyCondition {
             output: overview.output_for(key, diagnosis).cloned(),
             ..Problem::new(told)
         })
+    }
+
+    pub(super) fn severity(&self) -> Option<AlertSeverity> {
+        match self {
+            Self::InTrouble(problem) | Self::InMaintenance(problem) => Some(problem.severity),
+            Self::Undecided | Self::Running | Self::Well => None,
+        }
     }
 
     fn without_diagnosis(facts: Facts<'_>) -> Self {

@@ -127,10 +127,7 @@ impl Teller<'_> {
     /// Maintenance gets no reminders, and does not make a job unsteady.
     fn follow_maintenance(&mut self, mut problem: Problem) {
         let kind = problem.diagnosis.kind;
-        // The block hides the diagnosis of a run that has failed before or during it.
-        if self.facts.has_failed() && self.heard_severity() < Some(AlertSeverity::Critical) {
-            problem.severity = AlertSeverity::Critical;
-            problem.diagnosis.headline += ", and its last run has failed";
+        if self.facts.has_failed() && self.heard_severity() < Some(problem.severity) {
             self.record(&problem);
             return self.notices.push(Notice::Trouble(problem));
         }

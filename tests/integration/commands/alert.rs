@@ -25,6 +25,7 @@ on_fleets_with_one_clock!(
     reminder_comes_after_a_day_and_a_healed_miss_is_told,
     a_failure_that_is_mended_within_a_long_grace_is_not_told,
     maintenance_is_two_messages_that_page_nobody,
+    the_metric_has_the_severity_that_is_reported,
     no_miss_is_told_again_after_gc,
 );
 
@@ -247,6 +248,27 @@ fn maintenance_is_two_messages_that_page_nobody(fleet: &Fleet) {
     told.push(fleet.changes());
     let end = vec!["recovered info", "missed info"];
     assert_eq!(told, [vec!["trouble info"], vec![], vec![], end]);
+}
+
+fn the_metric_has_the_severity_that_is_reported(fleet: &Fleet) {
+    let assert_severity = |change: &[&str], value: u8| {
+        assert_eq!(fleet.changes(), change);
+        let metrics = fleet.dblock("metrics $K").code(0);
+        let sample = format!("dblock_key_severity{{key=\"{}\"}} {value}\n", fleet.key);
+        assert!(metrics.text().contains(&sample), "{metrics:?}");
+    };
+    assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
+    assert_severity(&[], 0);
+    fleet.at("01-04 20:00").dblock("block $K --for 20h").code(0);
+    fleet.at("01-05 04:00");
+    assert_severity(&["trouble info"], 1);
+    fleet.dblock("unblock $K").code(0);
+
+    // Maintenance does not excuse a run that has failed before it.
+    fleet.at("01-06 02:00").fails(NIGHTLY);
+    fleet.dblock("block $K --for 20h").code(0);
+    fleet.at("01-06 04:00");
+    assert_severity(&["trouble critical"], 3);
 }
 
 fn no_miss_is_told_again_after_gc(fleet: &Fleet) {

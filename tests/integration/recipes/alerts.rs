@@ -242,7 +242,7 @@ fn watcher_is_pinged_unless_the_line_could_not_tell() {
     assert!(service.0.accept().is_err());
 }
 
-fn promtool() -> Dblock {
+pub(super) fn promtool() -> Dblock {
     let root = std::env::var("DBLOCK_TEST_PROMETHEUS").unwrap_or_default();
     match root.as_str() {
         "" => Dblock::program("promtool"),

@@ -48,13 +48,66 @@ tests:
       - alertname: DblockJobInTrouble
         eval_time: 5m
         exp_alerts:
-          - exp_labels: { key: report, diagnosis: FAILING, severity: critical }
-            exp_annotations: { summary: report is FAILING; see dblock status }
+          - exp_labels: { key: report, severity: critical }
+            exp_annotations: { summary: report does not succeed; see dblock status }
       - alertname: DblockJobMismatch
         eval_time: 5m
         exp_alerts:
           - exp_labels: { key: sync, severity: warning }
             exp_annotations: { summary: The starts of sync do not fit its line; see dblock status }
+
+  - name: an older host counts only for the keys that no newer one reports
+    interval: 1m
+    input_series:
+      - { series: 'dblock_key_trouble{instance="old",key="report",diagnosis="FAILING"}', values: 1x10 }
+      - { series: 'dblock_key_severity{instance="new",key="report"}', values: 3x10 }
+      - { series: 'dblock_key_trouble{instance="old",key="slow",diagnosis="STUCK"}', values: 1x10 }
+      - { series: 'dblock_key_severity{instance="new",key="slow"}', values: 2x10 }
+      - { series: 'dblock_key_trouble{instance="old",key="paused",diagnosis="BLOCKED"}', values: 1x10 }
+      - { series: 'dblock_key_severity{instance="new",key="paused"}', values: 1x10 }
+      - { series: 'dblock_key_trouble{instance="old",key="excused",diagnosis="FAILING"}', values: 1x10 }
+      - { series: 'dblock_key_severity{instance="new",key="excused"}', values: 0x10 }
+      - { series: 'dblock_key_trouble{instance="old",key="sync",diagnosis="FAILING"}', values: 1x2 stale _x1 1x2 }
+      - { series: 'dblock_key_trouble{instance="old",key="sync",diagnosis="STUCK"}', values: _x3 1x1 stale }
+    promql_expr_test:
+      - expr: count by (alertname, key) (ALERTS{alertstate="firing",key!=""})
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="DblockJobInTrouble",key="report"}', value: 1 }
+          - { labels: '{alertname="DblockJobInTrouble",key="sync"}', value: 1 }
+          - { labels: '{alertname="DblockJobWarning",key="slow"}', value: 1 }
+
+  - name: a newer host whose file is stale does not silence an older one
+    interval: 1m
+    input_series:
+      - { series: 'dblock_collected_timestamp_seconds{instance="new"}', values: 0x30 }
+      - { series: 'dblock_key_severity{instance="new",key="report"}', values: 0x30 }
+      - { series: 'dblock_key_trouble{instance="old",key="report",diagnosis="FAILING"}', values: 1x30 }
+    alert_rule_test:
+      - alertname: DblockJobInTrouble
+        eval_time: 20m
+        exp_alerts: &critical
+          - exp_labels: { key: report, severity: critical }
+            exp_annotations: { summary: report does not succeed; see dblock status }
+
+  - name: a brief trouble pages nobody, and a page ends 15 minutes after the recovery
+    interval: 1m
+    input_series:
+      - { series: 'dblock_key_severity{key="brief"}', values: 3x3 0x40 }
+      - { series: 'dblock_key_severity{key="report"}', values: 3x10 0x30 }
+    alert_rule_test:
+      - { alertname: DblockJobInTrouble, eval_time: 4m }
+      - { alertname: DblockJobInTrouble, eval_time: 10m, exp_alerts: *critical }
+      - { alertname: DblockJobInTrouble, eval_time: 24m, exp_alerts: *critical }
+      - { alertname: DblockJobInTrouble, eval_time: 26m }
+
+  - name: due times that maintenance has cost are no warning
+    interval: 1m
+    input_series:
+      - { series: 'dblock_key_severity{key="report"}', values: 1x30 0x200 }
+      - { series: 'dblock_missed_due_times_total{key="report"}', values: _x31 1x200 }
+    promql_expr_test:
+      - { expr: 'max_over_time(ALERTS{key="report"}[4h])', eval_time: 230m, exp_samples: [] }
 
   - name: the first miss and each later one fire for an hour
     interval: 1m

@@ -84,8 +84,9 @@ fn figures_are_printed_for_prometheus(store: &TestStore) {
     }
     has(&text, "dblock_waiters 0");
     // By default, only keys in trouble are named.
-    assert_eq!(text.matches("key=").count(), 1, "{text}");
+    assert_eq!(text.matches("key=").count(), 2, "{text}");
     has(&text, "dblock_key_trouble{key=\"crashed\",");
+    has(&text, "dblock_key_severity{key=\"crashed\"} 3");
 
     let file = store.file("dblock.prom");
     let path = file.to_str().expect("UTF-8");
