@@ -81,6 +81,10 @@ impl CheckResult {
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             }
         }
+        // The alarms need no history, but "no problems" would claim more than them.
+        if let Some(gap) = &overview.gap {
+            self.add(Level::Ok, format!("not checked: {gap}"), None);
+        }
     }
 
     /// Raises the alarm for overdue jobs, and mentions other trouble.

@@ -311,7 +311,11 @@ fn right_now(overview: &Overview) -> Markup {
         overview.diagnoses.len().saturating_sub(LIST_MAX) + blocks.len().saturating_sub(LIST_MAX);
     html! {
         h2 { "Right now" }
-        @if overview.diagnoses.is_empty() { p { "No job needs attention." } }
+        @if let Some(gap) = &overview.gap {
+            p { "Not shown: " (plain(gap)) }
+        } @else if overview.diagnoses.is_empty() {
+            p { "No job needs attention." }
+        }
         ul class="notes" {
             @for (key, diagnosis) in overview.troubles().into_iter().take(LIST_MAX) {
                 @let class = Glyph::of_trouble(diagnosis.kind).style().class;

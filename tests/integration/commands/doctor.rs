@@ -159,6 +159,16 @@ fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs() {
         .args(["status", "--json", "-v"])
         .args(briefly);
     status.run().says(&["diagnoses may be missing"]);
+    let check = store
+        .dblock()
+        .args(["status", "--check"])
+        .args(briefly)
+        .run()
+        .code(0);
+    assert!(
+        check.text().starts_with("OK: not checked: earlier runs"),
+        "{check:?}"
+    );
     let found = findings(doctor(&store.url()).args(briefly), 0);
     assert!(
         complaints(&found).contains(&("examination", "warning")),
