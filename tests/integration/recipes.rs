@@ -197,6 +197,11 @@ fn a_line_by_ansible() {
         host.call(command).run().code(0).quiet();
     }
     assert_eq!(host.calls(), "report.sh \n");
+
+    // A failure before the pipe is the job's.
+    let host = Host::new(&[]);
+    host.program("report.sh", "exit 3");
+    host.call(&job).run().code(3);
 }
 
 /// Returns a home directory where `mysql` logs in to the server as its administrator.
@@ -351,18 +356,35 @@ fn a_write_that_no_old_holder_can_undo() {
 
 #[test]
 fn a_ping_for_each_success_and_each_failure() {
-    let host = Host::new(&["curl", "report.sh"]);
     let command = recipe("A ping for each")[0];
-    host.call(command).run().code(0);
-    let ping = "curl -fsS --max-time 5 https://hc-ping.com/your-check";
-    assert_eq!(host.calls(), format!("report.sh \n{ping}\n"));
-    host.call("dblock force-release --yes report; dblock retire report")
-        .run();
+    let ping = "curl -fsS --max-time 5 -o /dev/null https://hc-ping.com/your-check";
+    // The second start skips the job, even if the service was down for the first.
+    for curl in ["exit 0", "exit 7"] {
+        let host = Host::new(&["report.sh"]);
+        host.program("curl", curl);
+        host.call(command).run().code(0);
+        host.call(command).run().code(0).quiet();
+        assert_eq!(host.calls(), format!("report.sh \n{ping}\n"));
+    }
+    let host = Host::new(&["curl"]);
     host.program("report.sh", "exit 3");
-    host.call(&command.replace("--every '0 2 * * *' ", ""))
-        .run()
-        .code(3);
-    assert!(host.calls().ends_with(&format!("{ping}/fail\n")));
+    host.call(command).run().code(3);
+    assert_eq!(host.calls(), format!("report.sh \n{ping}/fail\n"));
+}
+
+#[test]
+fn a_ping_as_the_manual_of_0_2_3_has_it() {
+    let ping = "curl -fsS --max-time 5 https://hc-ping.com/your-check";
+    let command = format!(
+        "dblock run --every '0 2 * * *' --key report --on-failure '{ping}/fail' \
+         -- sh -c 'report.sh || exit; {ping} || true'"
+    );
+    for (status, path) in [(0, ""), (3, "/fail")] {
+        let host = Host::new(&["curl"]);
+        host.program("report.sh", &format!("exit {status}"));
+        host.call(&command).run().code(status);
+        assert_eq!(host.calls(), format!("report.sh \n{ping}{path}\n"));
+    }
 }
 
 #[test]

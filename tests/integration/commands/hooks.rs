@@ -1,4 +1,4 @@
-//! Hooks for a busy key and for a lost lease.
+//! Hooks for a busy key, a lost lease, a failure and a success.
 
 use std::fs;
 use std::time::Duration;
@@ -16,6 +16,7 @@ on_one_store!(
     lost_lease_runs_the_hook,
     revoked_lease_runs_the_hook,
     failure_runs_the_hook,
+    success_runs_the_hook,
 );
 
 /// Prints the variables that a hook must get, and those that it must not.
@@ -126,6 +127,115 @@ fn failure_runs_the_hook(store: &TestStore) {
     let busy = run().job("true").run().code(75);
     assert!(!busy.told().contains("k busy:"), "{busy:?}");
     busy.says(&["busy\n"]);
+}
+
+fn success_runs_the_hook(store: &TestStore) {
+    let hook = "echo \"$DBLOCK_OUTCOME: $DBLOCK_REASON\"; dblock status \"$DBLOCK_KEY\"; exit 9";
+    let run = store.run("k").args(["--on-success", hook]);
+    let output = run.arg("--pass-credentials").job("echo job").run();
+    output.code(0).stdout("job\n").says(&[
+        "exited: the job under \"k\" succeeded\n",
+        // The lock has been released by then.
+        " free\n",
+        "warning: the --on-success command failed: it exited with 9\n",
+    ]);
+}
+
+/// Returns a run whose `--on-success` adds a line to a file, and a function that counts those lines.
+fn with_ping(store: &TestStore, key: &str) -> (Dblock, impl Fn() -> usize + use<>) {
+    let file = store.file(&format!("pings-{key}"));
+    let hook = format!("echo >>'{}'", file.display());
+    let count = move || fs::read(&file).unwrap_or_default().len();
+    (store.run(key).args(["--on-success", &hook]), count)
+}
+
+#[test]
+fn only_the_run_that_succeeds_runs_the_success_hook() {
+    let store = TestStore::embedded();
+    for (key, options, status_if_skipped) in [
+        ("every", "--every 1d", 0),
+        ("once", "--once", 0),
+        ("once-per", "--once-per 1d --busy-exit 0", 0),
+        ("at-least", "--at-least 1h", 75),
+    ] {
+        for status in [0, status_if_skipped] {
+            let (run, pings) = with_ping(&store, key);
+            run.args(options.split(' ')).job("true").run().code(status);
+            assert_eq!(pings(), 1, "{options}");
+        }
+    }
+    for (key, options, job, status, expected) in [
+        ("failed", "--ttl 1m", "exit 3", 3, 0),
+        ("accepted", "--success-exit 3", "exit 3", 3, 1),
+        (
+            "late",
+            "--timeout 100ms",
+            "trap 'exit 0' TERM; sleep 60 & wait",
+            124,
+            0,
+        ),
+    ] {
+        let (run, pings) = with_ping(&store, key);
+        run.args(options.split(' ')).job(job).run().code(status);
+        assert_eq!(pings(), expected, "{options}");
+    }
+}
+
+#[test]
+fn status_0_of_a_job_that_was_cut_short_does_not_run_the_success_hook() {
+    let store = TestStore::embedded();
+    let job = "trap 'exit 0' TERM; echo $$; sleep 60 & wait";
+    let (run, pings) = with_ping(&store, "stopped");
+    let mut run = run.args(["--every", "1d"]).job(job).start();
+    run.job();
+    run.signal(SIGTERM);
+    run.wait().code(0);
+    assert_eq!(pings(), 0);
+
+    let (run, pings) = with_ping(&store, "lost");
+    let mut run = run.args(["--ttl", "3s"]).job(job).start();
+    run.job();
+    store.steal("lost");
+    run.wait().code(76);
+    assert_eq!(pings(), 0);
+}
+
+#[test]
+fn a_signal_during_the_success_hook_does_not_change_the_result() {
+    let store = TestStore::embedded();
+    let file = store.file("begun");
+    let hook = format!("touch '{}'; sleep 600", file.display());
+    let run = || store.run("k").args(["--once", "--on-success", &hook]);
+    let first = run().job("true").start();
+    wait::until("the hook to run", || {
+        wait::check(file.exists(), "no file".to_owned())
+    });
+    first.signal(SIGTERM);
+    first
+        .wait()
+        .code(0)
+        .one_line(&["--on-success", "a signal asked dblock to stop"]);
+    run().job("exit 3").run().code(0);
+}
+
+#[test]
+fn the_success_hook_is_also_a_setting() {
+    let store = TestStore::embedded();
+    let file = store.file("config.toml");
+    let text = "[run]\non-success = 'echo all'\n[[key]]\nmatch = 'a'\non-success = 'echo own'\n";
+    fs::write(&file, text).expect("a file");
+    for (key, said) in [("a", "own\n"), ("b", "all\n")] {
+        let run = store.run(key).env("DBLOCK_CONFIG", &file);
+        assert_eq!(run.job("true").run().code(0).told(), said);
+    }
+}
+
+#[test]
+fn the_success_hook_has_no_effect_under_the_lease_of_an_enclosing_job() {
+    let store = TestStore::embedded();
+    let inner = "dblock run -k k --reentrant --on-success 'echo hook' -- true";
+    let output = store.run("k").job(inner).run().code(0).stdout("");
+    output.one_line(&["--on-success has no effect"]);
 }
 
 #[test]

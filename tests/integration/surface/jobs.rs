@@ -43,6 +43,10 @@ fn variables() {
             hook("run -k busy -t 1h --slots 2 --on-failure", "true").code(78),
         ),
         ("--on-lost", lost),
+        (
+            "--on-success",
+            hook("run -k done -t 1h --on-success", "true").code(0),
+        ),
     ];
     let mut facts = Vec::new();
     for (who, output) in calls {
