@@ -67,8 +67,15 @@ pub(crate) fn lacks_unit(text: &str) -> bool {
     number.is_ok_and(|number| number < 86_400.0 && number % 3600.0 != 0.0)
 }
 
-/// Returns whether a duration has the unit `M`, which is easy to take for minutes.
-pub(crate) fn has_months(text: &str) -> bool {
+/// Returns advice if the text is a duration with the unit `M`, which is easy to take for minutes.
+/// The advice begins with the text.
+pub(crate) fn advice_on_months(text: &str) -> Option<String> {
+    let text = text.trim();
+    (has_months(text) && duration(text).is_ok())
+        .then(|| format!("{text} counts in months: write m for minutes, or mo for months"))
+}
+
+fn has_months(text: &str) -> bool {
     let mut units = text.split(|c: char| !c.is_alphabetic());
     units.any(|unit| unit == "M")
 }

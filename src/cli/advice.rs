@@ -2,6 +2,9 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
+use super::values::DURATION_NAMES;
+use crate::durations::advice_on_months;
+
 /// Command names from other programs, and dblock's equivalents.
 const MEANT: &[(&[&str], &str)] = &[
     (
@@ -33,6 +36,9 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
     };
     let argument = text(ContextKind::InvalidArg);
     let value = text(ContextKind::InvalidValue);
+    let takes_duration = DURATION_NAMES
+        .iter()
+        .any(|name| argument.contains(&format!("<{name}>")));
     let advice = match (error.kind(), command) {
         (ErrorKind::InvalidSubcommand, _) => {
             let word = text(ContextKind::InvalidSubcommand);
@@ -45,6 +51,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         {
             format!("put -- before the command: --wait -- {value}")
         }
+        (ErrorKind::ValueValidation, _) if takes_duration => advice_on_months(value)?,
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()
         }

@@ -2,8 +2,19 @@
 
 use std::time::Duration;
 
+use clap::Arg;
+
 use crate::durations::{duration, positive_duration};
 use crate::lock::{Key, SLOTS_MAX, Ttl};
+
+/// What the help calls a value that is, or may be, a duration.
+pub(super) const DURATION_NAMES: [&str; 2] = ["D", "WHEN"];
+
+/// Returns whether the value of an option is, or may be, a duration.
+pub(crate) fn takes_duration(option: &Arg) -> bool {
+    let mut names = option.get_value_names().unwrap_or_default().iter();
+    names.any(|name| DURATION_NAMES.contains(&name.as_str()))
+}
 
 pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {
     Key::new(text)

@@ -6,7 +6,8 @@ use super::defaults::RUN;
 use super::environment::{Environment, cron_tz};
 use super::key_lints::{invisible, lookalike, pattern};
 use super::lints::duration;
-use crate::cli::{Invocation, StoreArgs};
+use crate::cli::values::takes_duration;
+use crate::cli::{self, Invocation, StoreArgs};
 use crate::lock::Key;
 use crate::schedule::named_zone;
 use crate::store::Field;
@@ -23,13 +24,13 @@ const SETTING_VARIABLES: [&str; 6] = [
 
 /// Returns advice about a command line and its environment.
 pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) -> Vec<String> {
-    let (Some(store), Some((_, options))) = (invocation.store(), matches.subcommand()) else {
+    let Some(store) = invocation.store() else {
         return Vec::new();
     };
     let mut advice = variables(store);
     advice.extend(key_or_pattern(invocation));
     advice.extend(unknown_zone(invocation));
-    advice.extend(durations(options));
+    advice.extend(durations(matches));
     advice
 }
 
@@ -61,13 +62,31 @@ fn unknown_zone(invocation: &Invocation) -> Option<String> {
 }
 
 /// Checks the units of the options' values, as they were typed.
-fn durations(options: &ArgMatches) -> impl Iterator<Item = String> {
-    options.ids().filter_map(|id| {
-        let text = options.get_raw(id.as_str())?.next()?.to_str()?;
-        let name = id.as_str().replace('_', "-");
-        let advice = duration(&name, text)?;
+fn durations(matches: &ArgMatches) -> Vec<String> {
+    let (mut path, mut options) = (Vec::new(), matches);
+    while let Some((name, inner)) = options.subcommand() {
+        path.push(name);
+        options = inner;
+    }
+    let check = |id: &str| {
+        let text = options.get_raw(id)?.next()?.to_str()?;
+        let advice = duration(id, text)?;
+        // Only now, because it takes time to define a command.
+        let name = duration_option(&path, id)?;
         Some(format!("--{name} {advice}"))
-    })
+    };
+    options.ids().filter_map(|id| check(id.as_str())).collect()
+}
+
+/// Returns the long name of an option, if it takes a duration. `path` has the names of its command.
+fn duration_option(path: &[&str], id: &str) -> Option<String> {
+    let dblock = cli::command_for(path.first()?);
+    let command = path
+        .iter()
+        .try_fold(&dblock, |outer, name| outer.find_subcommand(name))?;
+    let mut options = command.get_arguments();
+    let option = options.find(|option| option.get_id() == id && takes_duration(option))?;
+    option.get_long().map(str::to_owned)
 }
 
 fn variables(store: &StoreArgs) -> Vec<String> {
@@ -123,4 +142,85 @@ fn proper_place(setting: &str) -> Option<String> {
     let mut options = RUN.get_arguments();
     let is_option = options.any(|option| option.get_long() == Some(setting));
     is_option.then(|| format!("use --{setting}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::any::TypeId;
+    use std::time::Duration;
+
+    use clap::{Arg, Command};
+
+    use super::*;
+    use crate::cli::Since;
+    use crate::lock::Ttl;
+    use crate::schedule::Every;
+
+    /// Goes by the type, so that it also finds an option whose value has the wrong name.
+    fn is_length(option: &Arg) -> bool {
+        let types = [
+            TypeId::of::<Duration>(),
+            TypeId::of::<Ttl>(),
+            TypeId::of::<Every>(),
+            TypeId::of::<Since>(),
+        ];
+        let parsed = option.get_value_parser().type_id();
+        types.iter().any(|known| parsed == *known)
+    }
+
+    /// Returns the start of a command line for each option that takes a duration.
+    fn lines(command: &Command, before: &str) -> Vec<String> {
+        let before = format!("{before}{} ", command.get_name());
+        let options = command.get_arguments().filter(|option| is_length(option));
+        let own = options.map(|option| format!("{before}--{}", option.get_long().expect("a name")));
+        let inner = command
+            .get_subcommands()
+            .flat_map(|inner| lines(inner, &before));
+        own.chain(inner).collect()
+    }
+
+    /// Returns a command with only those options, and without its requirements, so that each can be
+    /// given alone.
+    fn lenient(command: &Command) -> Command {
+        let leak = |name: &str| -> &'static str { name.to_owned().leak() };
+        let options = command.get_arguments().filter(|option| is_length(option));
+        let options = options.map(|option| {
+            Arg::new(option.get_id())
+                .long(leak(option.get_long().expect("a name")))
+                .value_names(option.get_value_names().expect("a name"))
+                .value_parser(option.get_value_parser().clone())
+        });
+        Command::new(leak(command.get_name()))
+            .args(options)
+            .subcommands(command.get_subcommands().map(lenient))
+    }
+
+    #[test]
+    fn every_duration_option_gets_the_advice_about_months() {
+        let lines = lines(&cli::command(), "");
+        assert!(
+            lines.contains(&"dblock block --for".to_owned()),
+            "{lines:?}"
+        );
+        let mut dblock = lenient(&cli::command());
+        for line in lines {
+            let mut advice = |value| {
+                let words = line.split(' ').chain([value]);
+                match dblock.try_get_matches_from_mut(words) {
+                    Ok(matches) => durations(&matches).concat(),
+                    // Some options do not allow that much.
+                    Err(error) => cli::advice(&error, "").unwrap_or_default(),
+                }
+            };
+            assert!(advice("10M").contains("10M counts in months"), "{line}");
+            assert_eq!(advice("10m") + &advice("10mo"), "", "{line}");
+        }
+    }
+
+    #[test]
+    fn other_values_are_not_taken_for_durations() {
+        let line = "dblock run --key 10M --note 10M -- 10M".split(' ');
+        let matches = cli::command().try_get_matches_from(line).expect("a line");
+        assert_eq!(durations(&matches), [""; 0]);
+    }
 }

@@ -14,6 +14,8 @@ use wildmatch::WildMatch;
 use super::file::{ConfigFile, FileEntry, ValueType};
 use super::sourced::{ConfigError, invalid, unknown};
 use crate::cli;
+use crate::cli::values::takes_duration;
+use crate::durations::advice_on_months;
 use crate::lock::Key;
 
 /// The definition of `run`, which has every option that can have a default.
@@ -143,7 +145,10 @@ fn argument(entry: &FileEntry) -> Result<Option<String>, String> {
         ValueType::Flag => Ok(entry.is_true().then(|| format!("--{name}"))),
         _ if !values.takes_values() => Err(format!("{name} must be true or false")),
         _ => match why_invalid(option, text) {
-            Some(why) => Err(format!("{name}: {why}")),
+            Some(why) => match advice_on_months(text).filter(|_| takes_duration(option)) {
+                Some(advice) => Err(format!("{name}: {why} ({advice})")),
+                None => Err(format!("{name}: {why}")),
+            },
             None => Ok(Some(format!("--{name}={text}"))),
         },
     }
@@ -225,6 +230,7 @@ mod tests {
             ("tll = '1m'", "did you mean 'ttl'?"),
             ("key = 'x'", "unknown name 'key'"),
             ("url = 'mysql://h/d'", "unknown name 'url'"),
+            ("ttl = '10M'", "counts in months"),
             ("ttl = true", "needs a value"),
             ("reentrant = 'yes'", "true or false"),
             ("leftovers = 'x'", "leftovers"),

@@ -110,6 +110,12 @@ impl FileEntry {
 }
 
 impl ConfigFile {
+    /// Returns the durations before the first section.
+    pub(super) fn durations(&self) -> impl Iterator<Item = &FileEntry> {
+        let settings = NAMES.iter().filter(|(_, kind)| *kind == ValueType::Number);
+        settings.filter_map(|(name, _)| self.get(name))
+    }
+
     /// Reads the file that the user named, or else the first default file that exists. An
     /// unreadable one is an error, because the next one may have other contents.
     pub(super) fn find(args: &StoreArgs, environment: &Environment) -> Result<Self, ConfigError> {

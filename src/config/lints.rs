@@ -4,10 +4,12 @@
 use std::collections::HashMap;
 use std::path::Path;
 
+use super::defaults::RUN;
 use super::file::{ConfigFile, FileEntry};
 use super::key_lints::pattern;
 use super::settings::is_ambiguous;
-use crate::durations::{has_months, lacks_unit};
+use crate::cli::values::takes_duration;
+use crate::durations::{advice_on_months, lacks_unit};
 use crate::store::{Address, Field, Login, Secret};
 use crate::url::{self, UrlParts};
 
@@ -16,10 +18,14 @@ pub(crate) fn file_lints(file: &ConfigFile) -> Vec<String> {
     let sections = || file.sections.iter();
     let patterns = sections().filter_map(|section| pattern(section.pattern.as_deref()?));
     let entries = sections().flat_map(|section| &section.entries);
-    patterns.chain(entries.filter_map(entry)).collect()
+    let durations = entries.filter(|entry| {
+        let mut options = RUN.get_arguments();
+        options.any(|option| option.get_long() == Some(&entry.name) && takes_duration(option))
+    });
+    patterns.chain(durations.filter_map(entry)).collect()
 }
 
-/// Checks one entry of the configuration file.
+/// Checks a duration in the configuration file.
 pub(super) fn entry(entry: &FileEntry) -> Option<String> {
     let FileEntry {
         name, text, origin, ..
@@ -27,13 +33,10 @@ pub(super) fn entry(entry: &FileEntry) -> Option<String> {
     duration(name, text).map(|advice| format!("{origin}: {name} = {advice}"))
 }
 
-/// Checks the value of an option or setting. The advice begins with the value.
+/// Checks the value of an option or setting that takes a duration. The advice begins with the value.
 pub(super) fn duration(name: &str, text: &str) -> Option<String> {
     let text = text.trim();
     match name {
-        "every" | "once-per" | "timeout" | "wait" if has_months(text) => Some(format!(
-            "{text} counts in months: write m for minutes, or mo for months"
-        )),
         "history-keep" if is_ambiguous(text) => Some(format!(
             "{text} has no unit, so neither runs nor gc delete any history: write {text}d for days, or {text}s for seconds"
         )),
@@ -43,7 +46,7 @@ pub(super) fn duration(name: &str, text: &str) -> Option<String> {
         "keep" if lacks_unit(text) => Some(format!(
             "{text} counts in seconds: write {text}d for days, or {text}s for seconds"
         )),
-        _ => None,
+        _ => advice_on_months(text),
     }
 }
 

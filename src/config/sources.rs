@@ -160,7 +160,7 @@ impl Sources {
         if merged.password_command.is_none() {
             advice.extend(lints::password(&address));
         }
-        advice.extend(file.get("history-keep").and_then(lints::entry));
+        advice.extend(file.durations().filter_map(lints::entry));
         Ok(Some(Settings {
             warnings: warnings.collect(),
             advice,

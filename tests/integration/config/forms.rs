@@ -124,6 +124,10 @@ fn doubtful_input_gets_advice_in_a_terminal_and_none_under_cron() {
         ("run -k '\"k\"'", "quotes"),
         ("run -k k --timeout 5M", "m for minutes"),
         ("run -k k --every 1M", "m for minutes"),
+        (
+            "run -k k --kill-after 5M",
+            "--kill-after 5M counts in months",
+        ),
         ("run -k k --url 'sqlite:l.db?mode=rwc'", "file's name"),
         ("DBLOCK_URL=sqlite:new.db run -k k", "absolute path"),
         ("DBLOCK_URI=x run -k k", "DBLOCK_URL?"),
