@@ -1,6 +1,6 @@
 //! The command `dblock` and its subcommands.
 
-use clap::{Args as _, CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use super::{
     AcquireOptions, AlertArgs, BlockOptions, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
@@ -216,8 +216,7 @@ pub(crate) fn command_for(name: &str) -> clap::Command {
     if name != "run" {
         return command();
     }
-    let run = RunOptions::augment_args(clap::Command::new("run"));
-    clap::Command::new("dblock").subcommand(run)
+    clap::Command::new("dblock").subcommand(super::run::definition())
 }
 
 #[cfg(test)]

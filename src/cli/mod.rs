@@ -28,6 +28,7 @@ mod report;
 mod run;
 mod since;
 mod store;
+mod stray_word;
 pub(crate) mod values;
 
 pub use advice::advice;
@@ -51,6 +52,7 @@ pub use run::LeftoversArg;
 pub(crate) use run::{RunOptions, Trigger};
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
+pub(crate) use stray_word::StrayWord;
 
 // These are public paths of items that are defined elsewhere. dblock does not use them.
 pub use crate::compat::command_line::{AcquireArgs, Cli, Command, InitArgs, RunArgs};

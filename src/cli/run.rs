@@ -1,14 +1,15 @@
 //! Arguments of `run`.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::error::ErrorKind;
+use clap::{Args, Command, ValueEnum};
 
 use super::every::every;
 use super::values::{exit_status, slots, up_to_a_year};
-use super::{LockArgs, StoreArgs};
+use super::{LockArgs, StoreArgs, StrayWord};
 use crate::durations::{duration, positive_duration};
 use crate::schedule::Every;
 
@@ -102,11 +103,32 @@ pub(crate) struct RunOptions {
     /// Whether `timeout` is only a default from the settings.
     #[arg(skip)]
     pub has_default_timeout: bool,
+    /// Set by [`Self::check`].
+    #[arg(skip)]
+    pub stray_word: Option<StrayWord>,
+}
+
+pub(super) fn definition() -> Command {
+    RunOptions::augment_args(Command::new("run"))
 }
 
 impl RunOptions {
+    /// Looks for the usage errors that clap cannot find. It needs the command line as it was typed,
+    /// because clap does not tell whether `--` stood before the job.
+    pub(crate) fn check(&mut self, line: &[impl AsRef<OsStr>]) -> Result<(), clap::Error> {
+        self.stray_word = StrayWord::find(line, &self.command, definition);
+        // This comes first, because the options behind such a word have not been read.
+        if let Some(error) = self.stray_word.as_ref().and_then(StrayWord::mistake) {
+            return Err(error);
+        }
+        match self.conflict() {
+            Some(why) => Err(clap::Error::raw(ErrorKind::ArgumentConflict, why)),
+            None => Ok(()),
+        }
+    }
+
     /// Returns why the options do not fit together, where that depends on their values.
-    pub(crate) fn mistake(&self) -> Option<&'static str> {
+    fn conflict(&self) -> Option<&'static str> {
         let has_calendar = matches!(self.every, Some(Every::Calendar(_)));
         if self.at_most_once && !has_calendar {
             return Some(
@@ -142,4 +164,59 @@ pub(crate) enum Trigger {
 fn order(text: &str) -> Result<u64, &'static str> {
     text.parse()
         .map_err(|_| "must be a whole number that rises with each build, such as its run number")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches as _;
+
+    use super::*;
+
+    fn mistake(words: &str) -> Option<String> {
+        let line = Vec::from_iter(["run"].into_iter().chain(words.split(' ')));
+        let matches = definition().try_get_matches_from(&line);
+        let mut run = RunOptions::from_arg_matches(&matches.expect(words)).expect(words);
+        Some(run.check(&line).err()?.to_string())
+    }
+
+    #[test]
+    fn true_and_false_are_refused_behind_every_switch() {
+        let mut run = definition().disable_help_flag(true);
+        run.build();
+        let switches = run
+            .get_arguments()
+            .filter(|option| option.get_num_args() == Some(0.into()));
+        let names = switches.flat_map(|switch| {
+            let long = switch.get_long().map(|name| format!("--{name}"));
+            let short = switch.get_short().map(|letter| format!("-{letter}"));
+            long.into_iter().chain(short)
+        });
+        let names = Vec::from_iter(names);
+        assert!(names.len() > 10, "{names:?}");
+        for name in names {
+            for job in ["true -- job", "false job", "true --ttl 1m -- job"] {
+                let why = mistake(&format!("-k k {name} {job}")).expect(&name);
+                assert!(why.contains(&format!("{name} takes no value")), "{why}");
+            }
+        }
+        let why = mistake("-k k -qn true -- job").expect("a mistake");
+        assert!(why.contains(" -n takes no value"), "{why}");
+    }
+
+    #[test]
+    fn true_can_still_be_the_job() {
+        for words in [
+            "-k k --quiet true",
+            "-k k --quiet -- true foo",
+            "-q -k k true foo",
+            "-q --key=k true foo",
+            "-qkq true foo",
+            "-q -k - true foo",
+            "-k k --note=--quiet true foo",
+            "-k k -q job -q true foo",
+            "-k k -q /bin/true foo",
+        ] {
+            assert_eq!(mistake(words), None, "{words}");
+        }
+    }
 }

@@ -5,7 +5,6 @@ use std::ffi::OsString;
 use std::panic;
 
 use clap::FromArgMatches as _;
-use clap::error::ErrorKind;
 
 use super::dispatch::{dispatch, failed};
 use super::usage;
@@ -54,9 +53,7 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
         if !has_own_preference {
             run.prefer = config::preferred_hosts().or(run.prefer.take());
         }
-        if let Some(why) = run.mistake() {
-            return Err(clap::Error::raw(ErrorKind::ArgumentConflict, why));
-        }
+        run.check(args)?;
     }
     Ok(dispatch(&invocation, &matches, sources))
 }

@@ -29,7 +29,6 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
-use crate::masking;
 use crate::output::{self, Console};
 use crate::system::clock;
 use crate::system::signals::Inherited;
@@ -145,7 +144,9 @@ fn run_under(
     ));
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
     let job = spec.job(Inherited::now(mask));
-    let fault = child::replace(&job, &job_variables(record, place));
-    console.warn(&masking::without_passwords(&fault.text));
-    Ok(Exit::after(&Outcome::NotStarted(fault)))
+    let outcome = Outcome::NotStarted(child::replace(&job, &job_variables(record, place)));
+    if let Some(why) = spec.why_ended(&outcome) {
+        console.warn(&why);
+    }
+    Ok(Exit::after(&outcome))
 }

@@ -30,6 +30,7 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
     let mut advice = variables(store);
     advice.extend(key_or_pattern(invocation));
     advice.extend(unknown_zone(invocation));
+    advice.extend(stray_word(invocation));
     advice.extend(durations(matches));
     advice
 }
@@ -52,6 +53,13 @@ fn key_or_pattern(invocation: &Invocation) -> Option<String> {
     match invocation.pattern() {
         Some(text) => pattern(text),
         None => lookalike(claimed_key(invocation)?.as_str()),
+    }
+}
+
+fn stray_word(invocation: &Invocation) -> Option<String> {
+    match invocation {
+        Invocation::Run(args) => args.stray_word.as_ref()?.advice(),
+        _ => None,
     }
 }
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
-use crate::cli::{LeftoversArg, RunOptions, Trigger};
+use crate::cli::{LeftoversArg, RunOptions, StrayWord, Trigger};
 use crate::commands::claim::Claim;
 use crate::config;
 use crate::job::child::JobSpec;
-use crate::job::outcome::Accepted;
+use crate::job::outcome::{Accepted, Outcome, Unstarted};
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
@@ -41,6 +41,7 @@ pub(super) struct RunSpec {
     preference: Option<Preference>,
     /// The options that a command needs to run the job in the same way, apart from its schedule.
     rerun_options: Vec<String>,
+    stray_word: Option<StrayWord>,
 }
 
 impl RunSpec {
@@ -111,7 +112,21 @@ impl RunSpec {
                 .as_ref()
                 .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
             rerun_options: rerun_options(args),
+            stray_word: args.stray_word.clone(),
         }
+    }
+
+    /// Returns what the exit status alone does not explain about an outcome.
+    pub(super) fn why_ended(&self, outcome: &Outcome) -> Option<String> {
+        let timeout = self.plan.timeout.unwrap_or_default();
+        let why = output::why_ended(&self.claim.key, timeout, outcome)?;
+        let is_not_found =
+            matches!(outcome, Outcome::NotStarted(fault) if fault.kind == Unstarted::NotFound);
+        let stray_word = self.stray_word.as_ref().filter(|_| is_not_found);
+        Some(match stray_word.and_then(StrayWord::hint_if_not_found) {
+            Some(hint) => format!("{why}; {hint}"),
+            None => why,
+        })
     }
 
     /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run. That is

@@ -7,7 +7,6 @@ use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::Supervisor;
 use crate::lock::Ending;
-use crate::output;
 use crate::records::Condition;
 use crate::schedule::Course;
 
@@ -42,12 +41,12 @@ impl Verdict {
         let stop_signal = machine
             .stop_signal()
             .filter(|_| matches!(outcome, Outcome::Ended(_)));
-        let (key, timeout) = (&spec.claim.key, spec.plan.timeout.unwrap_or_default());
+        let key = &spec.claim.key;
         let plain = Self {
             ending: outcome.ending(),
             exit: Exit::after(outcome),
             succeeded: spec.plan.accepted.is_success(outcome),
-            reason: output::why_ended(key, timeout, outcome),
+            reason: spec.why_ended(outcome),
             stop_signal,
             course: course(outcome, stop_signal),
         };

@@ -135,10 +135,12 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
 pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
     let words = arguments.iter().map(|word| &*word.text);
     let command = cli::command_for(words.clone().next().unwrap_or_default());
-    let error = match command.try_get_matches_from(["dblock"].into_iter().chain(words)) {
+    let line = Vec::from_iter(["dblock"].into_iter().chain(words));
+    let error = match command.try_get_matches_from(&line) {
         Ok(matches) => {
-            let run = cli::RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
-            clap::Error::raw(ErrorKind::ArgumentConflict, run.mistake()?)
+            let matches = matches.subcommand_matches("run")?;
+            let mut run = cli::RunOptions::from_arg_matches(matches).ok()?;
+            run.check(&line).err()?
         }
         Err(error) if error.use_stderr() => error,
         Err(_) => return None,
@@ -197,6 +199,22 @@ pub(in crate::crontab) fn position_of_dblock(tokens: &[ShellToken]) -> Option<us
 mod tests {
     use super::*;
     use crate::crontab::read::shell;
+
+    #[test]
+    fn true_behind_a_switch_is_refused_where_that_is_certain() {
+        for (line, is_refused) in [
+            ("run -k k --at-most-once true -- job", true),
+            ("run -k k -qn false job", true),
+            ("run -k $KEY -q true -- job", true),
+            ("run -k k -q true $MORE", false),
+            ("run -k k -q true", false),
+            ("run -k k -q -- true job", false),
+        ] {
+            let why = refusal(&shell::tokens(line).expect(line));
+            let names_it = why.map(|why| why.contains("takes no value"));
+            assert_eq!(names_it, is_refused.then_some(true), "{line}");
+        }
+    }
 
     #[test]
     fn each_spelling_is_read_as_run_reads_it() {

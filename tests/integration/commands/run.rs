@@ -693,3 +693,26 @@ fn a_url_with_an_address_never_becomes_the_socket() {
     running.wait().code(0);
     store.assert_free("k");
 }
+
+#[test]
+fn a_value_behind_a_switch_is_pointed_out() {
+    let store = TestStore::embedded();
+    let run = |words: &str| store.run("k").args(words.split(' ')).run();
+    let refused = run("--every @daily --at-most-once true -- echo job")
+        .code(64)
+        .stdout("");
+    refused.one_line(&["--at-most-once takes no value", "remove 'true'"]);
+    let missing = run("--keep-output on -- echo job").code(127);
+    missing.one_line(&["command not found: on; --keep-output takes no value"]);
+    // This is how yes(1) ends by itself.
+    let advised = run("--verbose yes --version").code(0);
+    advised.says(&["--verbose takes no value, so 'yes' runs"]);
+
+    for words in ["-q true", "-q -- true foo", "-q yes --version"] {
+        run(words).code(0).quiet();
+    }
+    for words in ["-q on", "-q -- on foo", "-q ./on foo"] {
+        let missing = run(words).code(127);
+        assert!(!missing.told().contains("takes no value"), "{missing:?}");
+    }
+}
