@@ -70,6 +70,7 @@ leave\t'Release the lock and leave them running'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-busy -d 'Run CMD with /bin/sh if the key is busy, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-lost -d 'Run CMD with /bin/sh after the lease was lost or revoked, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-failure -d 'Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-success -d 'Run CMD with /bin/sh after the job has succeeded on this host, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l report -d 'Write a report about the run to FILE, as a JSON object' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l config -d 'Read this configuration file instead of the default ones' -r -F
