@@ -48,7 +48,10 @@ pub struct MemoryStore<A>(pub A);
 
 impl Memory {
     fn apply<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now) -> T) -> Result<T> {
-        Ok(rule(self.keys.entry(key.clone()).or_default(), self.now))
+        let result = rule(self.keys.entry(key.clone()).or_default(), self.now);
+        #[cfg(test)]
+        crate::simulation::recording::record(&self.keys);
+        Ok(result)
     }
 
     fn read<T>(&self, key: Option<&Key>, view: fn(Row, Now) -> Option<T>) -> Vec<T> {

@@ -9,7 +9,7 @@ use fastrand::Rng;
 use crate::health::{AlertSeverity, HostMemory, Notice, Overview, updates_for};
 use crate::lease::call::Call;
 use crate::lock::{
-    Claimant, End, Ending, Entry, Grant, Key, Kind, Now, Owner, REPEATS_SLOT, Request, Terms, Ttl,
+    Claimant, End, Ending, Entry, Grant, Key, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,
 };
 use crate::records::{JobIdentity, LedgerEntry};
 use crate::schedule::{self, CheckIn, CheckedIn, Course, Due, Every, Stage};
@@ -109,6 +109,7 @@ fn each_due_time_has_one_success_or_a_message() {
                 }
                 restarts += usize::from(fleet.night.is_restart_told);
             }
+            crate::simulation::recording::finish(seed);
         }
     }
     println!("{restarts} restarts were told");
@@ -218,6 +219,7 @@ impl Fleet {
         let due = self.check_in(is_old, due, Stage::Arriving).due;
         let grant = self.acquire(&who);
         let answer = self.check_in(is_old, due, Stage::Granted(grant.token));
+        crate::simulation::recording::record(&format!("{:?}", answer.skip_reason));
         if answer.skip_reason.is_some() {
             let released = self.call(is_old, |store| store.release(&grant, End::Dropped, None));
             return released.map(drop).expect("a release");
@@ -243,7 +245,7 @@ impl Fleet {
             slot: 0,
             ttl: Ttl::new(Duration::from_secs(30)).expect("a TTL"),
             terms: Terms::default(),
-            owner: Owner::generate(),
+            owner: crate::simulation::recording::next_owner(),
             former: Vec::new(),
             yields: false,
             kind: Kind::Run,
@@ -285,6 +287,7 @@ impl Fleet {
             ..Overview::default()
         };
         overview.judge();
+        crate::simulation::recording::record_diagnoses(&overview);
         let receiver = Key::from_store("receiver".into());
         for update in updates_for(
             &receiver,
@@ -293,6 +296,7 @@ impl Fleet {
             &HostMemory::default(),
             now.store_time(),
         ) {
+            crate::simulation::recording::record_message(std::slice::from_ref(&update));
             for notice in &update.notices {
                 self.night.is_restart_told |= matches!(notice, Notice::Restarted { .. });
                 self.has_incident |= notice.severity() == AlertSeverity::Critical;

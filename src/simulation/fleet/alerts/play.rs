@@ -8,9 +8,7 @@ use super::plan::{DAY, Incident, Mishap, Plan};
 use super::receiver::{Receiver, Version};
 use crate::health::{Overview, Past, RUNS};
 use crate::lease::call::Call;
-use crate::lock::{
-    Claimant, End, Ending, Entry, Grant, Kind, Now, Owner, Request, Terms, Ttl, millis,
-};
+use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Request, Terms, Ttl, millis};
 use crate::schedule::{self, CheckIn, CheckedIn, Due, Every, Stage};
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
@@ -195,7 +193,7 @@ impl Player<'_> {
             slot: 0,
             ttl: ttl(),
             terms: Terms::default(),
-            owner: Owner::generate(),
+            owner: crate::simulation::recording::next_owner(),
             former: Vec::new(),
             yields: false,
             kind: Kind::Run,
@@ -328,6 +326,7 @@ impl Player<'_> {
             overview.pasts.insert(key(), past);
         }
         overview.judge();
+        crate::simulation::recording::record_diagnoses(&overview);
         overview
     }
 }

@@ -57,6 +57,7 @@ impl Receiver {
                 else {
                     return;
                 };
+                crate::simulation::recording::record_message(std::slice::from_ref(&update));
                 let events = Vec::from_iter(update.notices.iter().map(event_of));
                 let severity = update.notices.iter().map(Notice::severity).max();
                 match (version, update.entry_meanwhile) {
@@ -73,6 +74,7 @@ impl Receiver {
         };
         let slots = Vec::from_iter(ledger.update([(&key(), &entry)]));
         ledger.write(&own_key, &slots, &mut self.rows, now);
+        crate::simulation::recording::record(&self.rows);
         if !events.is_empty() {
             self.messages.push(Message {
                 minute,
