@@ -22,6 +22,7 @@
 #[cfg(not(target_os = "linux"))]
 compile_error!("dblock runs only on Linux, whose kernel lets it find and kill a whole job");
 
+mod alert;
 // Modules that only implement the command are hidden. What a release has offered in them stays,
 // and `tests/compat` shows them with `--cfg whole_api` to check that.
 #[cfg_attr(not(whole_api), doc(hidden))]

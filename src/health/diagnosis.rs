@@ -32,7 +32,7 @@ pub(crate) struct FollowUp {
 }
 
 impl FollowUp {
-    pub(super) fn new(label: &'static str, condition: &'static str, step: NextStep) -> Self {
+    pub(crate) fn new(label: &'static str, condition: &'static str, step: NextStep) -> Self {
         Self {
             label,
             condition: Some(condition),
@@ -63,7 +63,7 @@ pub(crate) struct Diagnosis {
 
 impl Diagnosis {
     /// Returns a diagnosis whose next step is a sentence.
-    pub(super) fn new(kind: Trouble, headline: &str, step: &str) -> Self {
+    pub(crate) fn new(kind: Trouble, headline: &str, step: &str) -> Self {
         Self {
             kind,
             headline: plain(headline),
@@ -75,7 +75,7 @@ impl Diagnosis {
     }
 
     /// Returns a diagnosis whose next step is a command.
-    pub(super) fn of_command(kind: Trouble, headline: &str, command: &str) -> Self {
+    pub(crate) fn of_command(kind: Trouble, headline: &str, command: &str) -> Self {
         Self {
             step: NextStep::Command(plain(command)),
             ..Self::new(kind, headline, "")
@@ -87,12 +87,12 @@ impl Diagnosis {
         Self { effect, ..self }
     }
 
-    pub(super) fn mild_if(self, is_mild: bool) -> Self {
+    pub(crate) fn mild_if(self, is_mild: bool) -> Self {
         Self { is_mild, ..self }
     }
 
     /// Adds a command that only a card has room for.
-    pub(super) fn followed_by(self, label: &'static str, command: String) -> Self {
+    pub(crate) fn followed_by(self, label: &'static str, command: String) -> Self {
         self.and(FollowUp {
             label,
             condition: None,
@@ -101,7 +101,7 @@ impl Diagnosis {
         })
     }
 
-    pub(super) fn and(mut self, follow_up: FollowUp) -> Self {
+    pub(crate) fn and(mut self, follow_up: FollowUp) -> Self {
         self.follow_ups.push(follow_up);
         self
     }

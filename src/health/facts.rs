@@ -35,7 +35,7 @@ impl<'a> Facts<'a> {
 
     /// Returns the oldest run in progress, if it has taken much longer than usual in the eyes of
     /// earlier versions. Version 0.2.1 calls any such run STUCK.
-    pub(super) fn slow_run(&self) -> Option<&Holder> {
+    pub(crate) fn slow_run(&self) -> Option<&Holder> {
         let usual = self.past.earlier_view.usual;
         self.run_beyond(usual.or_else(|| self.schedule?.job.took()))
     }
@@ -80,12 +80,12 @@ impl<'a> Facts<'a> {
         self.rows.iter().any(|row| row.state.is_live())
     }
 
-    pub(super) fn is_overdue(&self) -> bool {
+    pub(crate) fn is_overdue(&self) -> bool {
         self.schedule.is_some_and(|state| state.job.is_overdue())
     }
 
     /// Returns whether the job has been due since `moment`, and is not running although it should be.
-    pub(super) fn has_missed_its_chance_after(&self, moment: StoreTime) -> bool {
+    pub(crate) fn has_missed_its_chance_after(&self, moment: StoreTime) -> bool {
         let was_due = self
             .schedule
             .is_some_and(|state| state.job.was_due_after(moment));
@@ -93,7 +93,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns whether the key has a mismatch that is current or has recurred.
-    pub(super) fn has_confirmed_mismatch(&self) -> bool {
+    pub(crate) fn has_confirmed_mismatch(&self) -> bool {
         self.schedule
             .and_then(|state| state.advice().mismatch())
             .is_some()
@@ -106,18 +106,18 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the row that has been held longest, among those that pass a test.
-    pub(super) fn oldest_row(&self, test: impl Fn(&Holder) -> bool) -> Option<&Holder> {
+    pub(crate) fn oldest_row(&self, test: impl Fn(&Holder) -> bool) -> Option<&Holder> {
         let rows = self.rows.iter().filter(|row| test(row));
         rows.max_by_key(|row| row.held)
     }
 
     /// Returns a row that would turn a new run away.
-    pub(super) fn obstacle(&self) -> Option<&Holder> {
+    pub(crate) fn obstacle(&self) -> Option<&Holder> {
         self.oldest_row(|row| !matches!(row.state, State::Done | State::Expired))
     }
 
     /// Returns who started the last run in the history.
-    pub(super) fn last_runner(&self) -> Option<&'a Claimant> {
+    pub(crate) fn last_runner(&self) -> Option<&'a Claimant> {
         let last_run = self
             .past
             .last
@@ -140,13 +140,13 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns whether the last run that has ended was a failure.
-    pub(super) fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         let in_schedule = self.schedule.and_then(|state| state.job.failed_at());
         self.recorded_failure().or(in_schedule).is_some()
     }
 
     /// Returns the host of a run with `--at-most-once` whose due time has had no success.
-    pub(super) fn host_of_only_run(&self) -> Option<&str> {
+    pub(crate) fn host_of_only_run(&self) -> Option<&str> {
         self.schedule?.job.host_of_only_run()
     }
 
@@ -162,7 +162,7 @@ impl<'a> Facts<'a> {
     }
 
     /// Formats a moment for a sentence.
-    pub(super) fn time(&self, moment: StoreTime) -> String {
+    pub(crate) fn time(&self, moment: StoreTime) -> String {
         moment_in_zone(moment, self.now)
     }
 }

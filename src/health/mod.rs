@@ -3,7 +3,6 @@
 //!
 //! A new diagnosis needs a variant and its row in `trouble.rs`, and a rule in `rules.rs`.
 
-mod alerts;
 mod check;
 mod deadlock;
 mod diagnosis;
@@ -16,14 +15,13 @@ mod rules;
 pub(crate) mod suggestions;
 mod trouble;
 
-pub(crate) use alerts::{HostMemory, KeyUpdate, Notice, Problem, severity_of, updates_for};
 pub(crate) use check::{CheckResult, Level, SuccessAge};
 pub(crate) use deadlock::Deadlock;
-pub(crate) use diagnosis::{Diagnosis, NextStep};
+pub(crate) use diagnosis::{Diagnosis, FollowUp, NextStep};
 pub(crate) use facts::Facts;
 pub(crate) use overview::Overview;
 pub(crate) use past::{Past, RUNS, Success};
-pub(crate) use rules::REMEMBERED;
 #[cfg(test)]
 pub(crate) use rules::tests;
-pub(crate) use trouble::{AlertSeverity, Gravity, Trouble};
+pub(crate) use rules::{REMEMBERED, describe_misses, is_recent};
+pub(crate) use trouble::{AlertSeverity, Alerting, Gravity, Trouble};

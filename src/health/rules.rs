@@ -347,11 +347,11 @@ fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
 }
 
 /// Returns whether what happened at a due time is still worth mentioning.
-pub(super) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
+pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
     schedule.job.now.since(due) <= REMEMBERED.max(schedule.job.interval() * 2)
 }
 
-pub(super) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
+pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
     let times = missed_times(missed, facts.now);
     let headline = format!("it runs again, but had no success {times}");
     let begun_on = facts

@@ -82,7 +82,7 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
 }
 
 /// The advice to run a job again.
-pub(super) struct Rerun<'a> {
+pub(crate) struct Rerun<'a> {
     /// Whose run to repeat, if that is known.
     who: Option<&'a Claimant>,
     /// Where and when to run it.
@@ -91,7 +91,7 @@ pub(super) struct Rerun<'a> {
 
 impl<'a> Rerun<'a> {
     /// As the same user on the same host.
-    pub(super) fn as_before(who: Option<&'a Claimant>) -> Self {
+    pub(crate) fn as_before(who: Option<&'a Claimant>) -> Self {
         let place = who.map(|who| format!("as {} on {}", who.user, who.host));
         let circumstances = Vec::from_iter(place);
         Self { who, circumstances }
@@ -114,7 +114,7 @@ impl<'a> Rerun<'a> {
     }
 
     /// Returns a diagnosis with this advice, or with the reason why a new run has to wait.
-    pub(super) fn diagnosis(&self, facts: Facts<'_>, kind: Trouble, headline: &str) -> Diagnosis {
+    pub(crate) fn diagnosis(&self, facts: Facts<'_>, kind: Trouble, headline: &str) -> Diagnosis {
         // A host that waits for the key will not run such a job.
         if let Some(host) = facts.host_of_only_run()
             && !facts.is_held()

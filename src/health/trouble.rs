@@ -53,7 +53,7 @@ pub(crate) enum AlertSeverity {
 
 /// When `dblock alert` tells its receiver of a kind of trouble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Alerting {
+pub(crate) enum Alerting {
     Always,
     /// Only while the job is overdue, because one late renewal is not worth a message. Nor does
     /// it count as a change from other trouble: a job in trouble is late during each retry.
@@ -70,8 +70,8 @@ pub(crate) struct Policy {
     /// Scripts match this word and the ledger of `dblock alert` stores it, so it must not change.
     name: &'static str,
     pub gravity: Gravity,
-    pub(super) alerting: Alerting,
-    pub(super) severity: AlertSeverity,
+    pub(crate) alerting: Alerting,
+    pub(crate) severity: AlertSeverity,
     /// Whether the last lines of the job explain the trouble, and are shown with it.
     pub quotes_output: bool,
 }
@@ -90,14 +90,14 @@ impl Trouble {
     ];
 
     /// Returns the kind that has this name.
-    pub(super) fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         let mut kinds = Self::ALL.into_iter();
         kinds.find(|kind| kind.policy().name == name)
     }
 
     /// Returns whether a diagnosis of this kind may be [mild](super::Diagnosis::is_mild). The others
     /// are told with a lower severity only during maintenance, and after a restore.
-    pub(super) fn can_be_mild(self) -> bool {
+    pub(crate) fn can_be_mild(self) -> bool {
         matches!(self, Self::Stuck | Self::Failing)
     }
 

@@ -11,7 +11,8 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::io::Write as _;
 use std::sync::LazyLock;
 
-use crate::health::{KeyUpdate, Overview};
+use crate::alert::KeyUpdate;
+use crate::health::Overview;
 use crate::lock::Owner;
 use crate::views::alert::Message;
 

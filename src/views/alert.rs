@@ -7,7 +7,8 @@ use std::cmp::Reverse;
 use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
-use crate::health::{AlertSeverity, KeyUpdate};
+use crate::alert::KeyUpdate;
+use crate::health::AlertSeverity;
 use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain, some_of};
 use crate::system::clock;

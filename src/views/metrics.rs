@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use crate::health::{AlertSeverity, Facts, Overview, Trouble, severity_of};
+use crate::alert::severity_of;
+use crate::health::{AlertSeverity, Facts, Overview, Trouble};
 use crate::lock::{Grant, Holder, Key};
 use crate::output::text::plain;
 use crate::system::moment::{AnyTime, HostTime, StoreTime};

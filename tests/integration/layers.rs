@@ -25,6 +25,7 @@ const LAYERS: &[&str] = &[
     "config",
     "output",
     "health",
+    "alert",
     "views",
     "client",
     "commands",

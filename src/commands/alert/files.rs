@@ -1,9 +1,9 @@
 //! The two files of an alert line on its host.
 
 use super::receiver::Receiver;
+use crate::alert::HostMemory;
 use crate::commands::state_file::StateFile;
 use crate::config::Sources;
-use crate::health::HostMemory;
 use crate::output::Console;
 use crate::store::Endpoint;
 use crate::system::moment::HostTime;

@@ -10,10 +10,10 @@ use std::time::Duration;
 use anyhow::Error;
 use nix::sys::memfd::{MFdFlags, memfd_create};
 
+use crate::alert::KeyUpdate;
 use crate::cli::AlertArgs;
 use crate::commands::destination::screen;
 use crate::config::{self, Settings};
-use crate::health::KeyUpdate;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lock::Key;
 use crate::output;

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::health::{AlertSeverity, HostMemory, Notice, Overview, updates_for};
+use crate::alert::{HostMemory, Notice, updates_for};
+use crate::health::{AlertSeverity, Overview};
 use crate::lease::call::Call;
 use crate::lock::{
     Claimant, End, Ending, Entry, Grant, Key, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,

@@ -2,7 +2,8 @@
 
 use serde::Serialize;
 
-use crate::health::{AlertSeverity, Diagnosis, Notice, Problem, Success};
+use crate::alert::{Notice, Problem};
+use crate::health::{AlertSeverity, Diagnosis, Success};
 use crate::lock::Key;
 use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain};

@@ -3,7 +3,8 @@
 use super::earlier;
 use super::message::{Event, Message};
 use super::plan::HOUR;
-use crate::health::{AlertSeverity, HostMemory, Notice, Overview, updates_for};
+use crate::alert::{HostMemory, Notice, updates_for};
+use crate::health::{AlertSeverity, Overview};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::Ledger;

@@ -8,11 +8,9 @@ use std::time::Duration;
 use super::condition::KeyCondition;
 use super::memory::Causes;
 use super::notice::{KeyUpdate, Notice, Problem};
-use crate::health::diagnosis::Diagnosis;
-use crate::health::facts::Facts;
-use crate::health::overview::Overview;
-use crate::health::rules::describe_misses;
-use crate::health::trouble::{AlertSeverity, Alerting, Trouble};
+use crate::health::{
+    AlertSeverity, Alerting, Diagnosis, Facts, Overview, Trouble, describe_misses,
+};
 use crate::lock::{Key, to_millis};
 use crate::output::text::rough;
 use crate::records::journal::Missed;

@@ -1,8 +1,6 @@
 //! What a receiver is told about a key.
 
-use crate::health::diagnosis::Diagnosis;
-use crate::health::past::Success;
-use crate::health::trouble::AlertSeverity;
+use crate::health::{AlertSeverity, Diagnosis, Success};
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::schedule::ScheduleState;

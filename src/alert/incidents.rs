@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::notice::KeyUpdate;
-use crate::health::facts::Facts;
-use crate::health::overview::Overview;
+use crate::health::{Facts, Overview};
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;

@@ -8,11 +8,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::diagnosis::Diagnosis;
-use crate::health::facts::Facts;
-use crate::health::overview::Overview;
 use crate::health::suggestions::Rerun;
-use crate::health::trouble::Trouble;
+use crate::health::{Diagnosis, Facts, Overview, Trouble};
 use crate::lock::{Holder, Key, Kind, State};
 use crate::output::text::moment_in_zone;
 use crate::records::journal::Missed;

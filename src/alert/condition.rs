@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use super::memory::Causes;
 use super::notice::Problem;
-use crate::health::diagnosis::Diagnosis;
-use crate::health::facts::Facts;
-use crate::health::overview::Overview;
-use crate::health::trouble::{AlertSeverity, Alerting, Trouble};
+use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Overview, Trouble};
 use crate::lock::{Holder, Key};
 use crate::output::sentences::{at_host, end_of, note};
 use crate::schedule::{ScheduleState, is_usual};

@@ -4,8 +4,7 @@
 //! a beginning that was recorded there might never get one.
 
 use super::notice::{KeyUpdate, Notice};
-use crate::health::facts::Facts;
-use crate::health::rules::is_recent;
+use crate::health::{Facts, is_recent};
 use crate::lock::Key;
 use crate::output::sentences;
 

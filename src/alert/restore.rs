@@ -6,9 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::diagnosis::{Diagnosis, FollowUp, NextStep};
-use crate::health::facts::Facts;
-use crate::health::trouble::Trouble;
+use crate::health::{Diagnosis, Facts, FollowUp, NextStep, Trouble};
 use crate::lock::State;
 use crate::output::sentences::missed_times;
 use crate::records::LedgerEntry;
