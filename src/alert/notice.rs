@@ -44,7 +44,7 @@ pub(crate) struct Problem {
 impl Problem {
     pub(super) fn new(diagnosis: Diagnosis) -> Self {
         Self {
-            severity: if diagnosis.is_mild {
+            severity: if diagnosis.is_warning {
                 AlertSeverity::Warning
             } else {
                 diagnosis.kind.policy().severity

@@ -125,7 +125,7 @@ impl Restore<'_> {
         let resolve = FollowUp::new("then", "to end this warning", NextStep::Command(resolve));
         Diagnosis::new(kind, &headline, QUESTION)
             .and(resolve)
-            .mild_if(true)
+            .warning_if(true)
     }
 
     /// Describes due times that only seem missed, if these are such.

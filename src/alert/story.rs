@@ -102,11 +102,11 @@ impl Teller<'_> {
         self.end_calm(self.now);
         // An incident that is critical stays so. Version 0.2.2 would raise it again after each warning.
         // After a restore, though, the ledger may have an incident that has long ended.
-        if problem.diagnosis.is_mild
+        if problem.diagnosis.is_warning
             && problem.restore_noticed.is_none()
             && self.heard_severity() == Some(AlertSeverity::Critical)
         {
-            problem.diagnosis.is_mild = false;
+            problem.diagnosis.is_warning = false;
             problem.severity = AlertSeverity::Critical;
         }
         if self.is_unsteady() {
@@ -218,7 +218,7 @@ impl Teller<'_> {
         self.entry.story.is_scheduled = self.facts.schedule.is_some();
         self.entry.story.restore_noticed = problem.restore_noticed;
         self.entry.story.is_downgraded = problem.severity == AlertSeverity::Info
-            || (problem.diagnosis.is_mild
+            || (problem.diagnosis.is_warning
                 && kind.can_be_mild()
                 && problem.restore_noticed.is_none());
         if !self.is_planned() {
@@ -300,7 +300,7 @@ impl Teller<'_> {
             let headline = format!("it has been well since {since}, but {}", self.on_and_off());
             let command = self.facts.suggester.on_key("status", self.facts.key);
             let diagnosis = Diagnosis::of_command(kind, &headline, &command);
-            self.remind_if_due(Problem::new(diagnosis.mild_if(self.is_mild())));
+            self.remind_if_due(Problem::new(diagnosis.warning_if(self.is_mild())));
         }
     }
 

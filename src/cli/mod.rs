@@ -49,7 +49,7 @@ pub use maintenance::{
 pub(crate) use maintenance::{BlockOptions, InitOptions, ResolveArgs, WithPattern};
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
 pub use run::LeftoversArg;
-pub(crate) use run::{RunOptions, Trigger};
+pub(crate) use run::{RunOptions, TriggerArg};
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
 pub(crate) use stray_word::StrayWord;

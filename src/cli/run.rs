@@ -93,7 +93,7 @@ pub(crate) struct RunOptions {
     pub grace: Option<Duration>,
     /// With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled
     #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
-    pub trigger: Option<Trigger>,
+    pub trigger: Option<TriggerArg>,
     /// With --every and crontab fields, never start the job a second time for one due time, even after a crash
     #[arg(long, help_heading = "Lock")]
     pub at_most_once: bool,
@@ -154,7 +154,7 @@ pub enum LeftoversArg {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Trigger {
+pub(crate) enum TriggerArg {
     /// A person: say at once why the job does not run, and ignore --at-most-once and the latest start of --wait
     Manual,
     /// A scheduler: print only problems

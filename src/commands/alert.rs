@@ -20,7 +20,7 @@ use self::files::{MemoryFile, OutageMark};
 use self::ledger_lock::LedgerLock;
 use self::ledgers::StoredLedger;
 use self::receiver::{Receiver, Undelivered};
-use super::listing::{FormerKeys, RowFilter, keys_in_use, read_runs, survey_with_output};
+use super::listing::{FormerKeys, RowFilter, keys_in_use, read_overview_with_output, read_runs};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::alert::{HostMemory, KeyUpdate, updates_for};
 use crate::cli::AlertArgs;
@@ -232,10 +232,10 @@ impl Alert {
     ) -> Result<Overview, Error> {
         self.filter.former_keys = FormerKeys::FailedWithin(self.memory.unreported_time(now));
         self.filter.watched_keys = known.cloned().chain(self.memory.forgotten_keys()).collect();
-        let mut overview = survey_with_output(&mut self.session, &self.filter)?;
-        if let Some(gap) = &overview.gap {
+        let mut overview = read_overview_with_output(&mut self.session, &self.filter)?;
+        if let Some(unread) = &overview.unread {
             // Keys in trouble would seem to have recovered.
-            return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
+            return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
         }
         if self.away_since.is_some() {
             // The survey stops at a key's last success, which may follow a run that the outage has stopped.

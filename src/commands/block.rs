@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error};
 
-use super::listing::{FormerKeys, RowFilter, did_you_mean, each_row, is_unknown, similar, survey};
+use super::listing::{
+    FormerKeys, RowFilter, did_you_mean, each_row, is_unknown, read_overview, similar,
+};
 use super::operator_entries;
 use super::session::{Session, required_key};
 use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
@@ -71,10 +73,10 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     let console = session.console;
     let mut filter = RowFilter::matching(Some(pattern));
     filter.former_keys = FormerKeys::All;
-    let overview = survey(&mut session, &filter)?;
-    if let Some(gap) = &overview.gap {
+    let overview = read_overview(&mut session, &filter)?;
+    if let Some(unread) = &overview.unread {
         // Jobs that only the history knows would run during the maintenance.
-        return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
+        return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
     }
     let mut keys = overview.keys();
     keys.retain(|key| !Ledger::is_key(key));

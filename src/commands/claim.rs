@@ -155,7 +155,7 @@ impl Claim {
             was_failing: false,
             has_wait_option: self.has_wait_option,
             is_scheduled: due.is_some(),
-            attended: due.is_some_and(|due| due.attended),
+            attended: due.is_some_and(|due| due.trigger.is_manual()),
             probe: BlockerProbe::new(settings),
         };
         let obtained =

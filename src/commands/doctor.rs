@@ -9,7 +9,7 @@ use anyhow::Error;
 use self::host::{HostFindings, visit};
 use super::crontab::machine::Machine;
 use super::destination::screen;
-use super::listing::{RowFilter, survey};
+use super::listing::{RowFilter, read_overview};
 use super::session::Session;
 use super::trial;
 use crate::cli::DoctorArgs;
@@ -37,7 +37,7 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
         read_jobs(session)?
     };
     let mut others = vec![this_host];
-    others.extend(jobs.gap.as_deref().map(checks::unread_jobs));
+    others.extend(jobs.unread.as_deref().map(checks::unread_jobs));
     others.extend(checks::jobs(&jobs.troubles()));
     others.extend(checks::suspicions(&jobs.schedules));
     others.extend(checks::absent_favourites(&jobs.schedules));
@@ -145,9 +145,9 @@ impl Hosts {
 
 fn read_jobs(session: Session) -> Result<Overview, Error> {
     let mut session = session.without_retries()?;
-    let jobs = survey(&mut session, &RowFilter::default());
+    let jobs = read_overview(&mut session, &RowFilter::default());
     Ok(jobs.unwrap_or_else(|error| Overview {
-        gap: Some(format!("the keys ({error:#})")),
+        unread: Some(format!("the keys ({error:#})")),
         ..Overview::default()
     }))
 }

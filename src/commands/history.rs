@@ -200,7 +200,8 @@ fn draw(
     } else {
         read_skips(&mut session, query, from)?
     };
-    let mut overview = listing::survey(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
+    let mut overview =
+        listing::read_overview(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
     let mut rows = overview.rows.clone();
     rows.retain(|row| is_shown(row, query));
     rows.truncate(CURRENT_ROWS_MAX);

@@ -10,7 +10,7 @@ mod text;
 
 pub(super) use self::filter::RowFilter;
 pub(super) use self::former_keys::{FormerKeys, keys_in_use};
-pub(super) use self::reader::{survey, survey_with_output};
+pub(super) use self::reader::{read_overview, read_overview_with_output};
 pub(super) use self::rows::{each_page, each_row, schedules, waiters};
 pub(super) use self::runs::read_runs;
 pub(super) use self::similar_keys::{did_you_mean, is_unknown, near_key, similar};

@@ -3,7 +3,7 @@
 use anyhow::Error;
 
 use super::destination::{previous_text, replace};
-use super::listing::{FormerKeys, RowFilter, read_runs, survey};
+use super::listing::{FormerKeys, RowFilter, read_overview, read_runs};
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
@@ -41,10 +41,10 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     // A scrape must not grow with every key that was ever used.
     let mut filter = RowFilter::default();
     filter.former_keys = FormerKeys::None;
-    let mut overview = survey(session, &filter)?;
-    if let Some(gap) = &overview.gap {
+    let mut overview = read_overview(session, &filter)?;
+    if let Some(unread) = &overview.unread {
         // Missing series would resolve their alerts.
-        return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
+        return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
     }
     let keys = args.keys.get();
     read_runs(session, &keys, &mut overview)?;

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use super::claim::Claim;
-use super::listing::{RowFilter, survey};
+use super::listing::{RowFilter, read_overview};
 use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
@@ -245,7 +245,7 @@ fn rerun_line(key: &Key, due: &Due, details: &RunDetails, command: &[OsString]) 
         job: &job,
         directory: &config::directory()?,
         details,
-        schedule: Some((due.every.clone(), due.grace)),
+        schedule: Some((due.every.clone(), due.policy.grace)),
         may_start_twice: false,
     };
     Suggester::current().run_line(key, &line)
@@ -255,6 +255,6 @@ fn rerun_line(key: &Key, due: &Due, details: &RunDetails, command: &[OsString]) 
 /// scheduled run can afford: it has waited a long time, and its message is emailed by cron.
 fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
     let filter = RowFilter::of_keys(vec![key.clone()]);
-    let mut overview = survey(&mut session.without_retries().ok()?, &filter).ok()?;
+    let mut overview = read_overview(&mut session.without_retries().ok()?, &filter).ok()?;
     overview.diagnoses.remove(key)
 }

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Error};
 
-use super::listing::{RowFilter, did_you_mean, survey};
+use super::listing::{RowFilter, did_you_mean, read_overview};
 use super::operator_entries;
 use super::session::{Session, required_key};
 use crate::cli::{ResolveArgs, WithPattern};
@@ -125,9 +125,9 @@ fn resolve_one(session: &mut Session, key: &Key, reason: &str) -> Result<Exit, E
 
 /// Reads the keys. Without their history, some would seem to have nothing to resolve.
 fn read(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
-    let overview = survey(session, filter)?;
-    match &overview.gap {
-        Some(gap) => Err(StoreError::Unavailable(format!("cannot read {gap}")).into()),
+    let overview = read_overview(session, filter)?;
+    match &overview.unread {
+        Some(unread) => Err(StoreError::Unavailable(format!("cannot read {unread}")).into()),
         None => Ok(overview),
     }
 }

@@ -2,7 +2,7 @@
 
 use anyhow::Error;
 
-use super::listing::{RowFilter, did_you_mean, survey};
+use super::listing::{RowFilter, did_you_mean, read_overview};
 use super::operator_entries;
 use super::session::{Session, required_key};
 use crate::cli::RetireArgs;
@@ -29,7 +29,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         console.warn(&format_args!("warning: {advice}"));
     }
     let had_expired = operator_entries::clear_expired(&mut session, key)?;
-    let overview = survey(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
+    let overview = read_overview(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
     let has_failed = overview.facts(key).past.failures > 0;
     // One failure is trouble only for a job that has a schedule.
     let is_failing = has_failed && overview.diagnoses.contains_key(key);

@@ -173,12 +173,15 @@ impl Session {
 
     /// Returns the schedule state of a key, or of all keys. An overdue one includes any run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
-        let mut schedules = self.ask(|store| store.logbooks(key))?;
-        for schedule in schedules.iter_mut().filter(|state| state.job.is_overdue()) {
-            let rows = self.rows(schedule.job.key())?;
-            schedule.job.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
-        }
-        Ok(schedules)
+        let schedules = self.ask(|store| store.logbooks(key))?;
+        let with_run = |state: ScheduleState| {
+            if !state.job.is_overdue() {
+                return Ok(state);
+            }
+            let rows = self.rows(state.job.key())?;
+            Ok(state.with_holders(&rows))
+        };
+        schedules.into_iter().map(with_run).collect()
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.

@@ -48,10 +48,10 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
 fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
     let mut listed = filter.clone();
     listed.former_keys = FormerKeys::None;
-    let overview = listing::survey(session, &listed)?;
-    if let Some(gap) = &overview.gap {
+    let overview = listing::read_overview(session, &listed)?;
+    if let Some(unread) = &overview.unread {
         // The array has no place for this.
-        let advice = format_args!("diagnoses may be missing: cannot read {gap}");
+        let advice = format_args!("diagnoses may be missing: cannot read {unread}");
         session.console.advise(&advice);
     }
     let diagnoses = overview.diagnoses;

@@ -211,10 +211,11 @@ fn read(
 ) -> Result<WatchContent, Error> {
     let (key, screen) = subject;
     let Some(key) = key else {
-        let overview = listing::survey(session, filter)?;
+        let overview = listing::read_overview(session, filter)?;
         return Ok(WatchContent::List(status::lines(&overview, Some(screen))));
     };
-    let overview = listing::survey_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
+    let overview =
+        listing::read_overview_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
     // The view wraps the card itself.
     let mut text = status::card(&key, &overview, None, None);
     let mut query = Query::last(&key, Ends::All);

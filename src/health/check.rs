@@ -82,8 +82,8 @@ impl CheckResult {
             }
         }
         // The alarms need no history, but "no problems" would claim more than them.
-        if let Some(gap) = &overview.gap {
-            self.add(Level::Ok, format!("not checked: {gap}"), None);
+        if let Some(unread) = &overview.unread {
+            self.add(Level::Ok, format!("not checked: {unread}"), None);
         }
     }
 

@@ -58,7 +58,7 @@ pub(crate) struct Diagnosis {
     pub effect: Option<String>,
     pub follow_ups: Vec<FollowUp>,
     /// Whether it is only a warning, because the job may well be all right.
-    pub is_mild: bool,
+    pub is_warning: bool,
 }
 
 impl Diagnosis {
@@ -70,7 +70,7 @@ impl Diagnosis {
             step: NextStep::Sentence(plain(step)),
             effect: None,
             follow_ups: Vec::new(),
-            is_mild: false,
+            is_warning: false,
         }
     }
 
@@ -87,8 +87,8 @@ impl Diagnosis {
         Self { effect, ..self }
     }
 
-    pub(crate) fn mild_if(self, is_mild: bool) -> Self {
-        Self { is_mild, ..self }
+    pub(crate) fn warning_if(self, is_warning: bool) -> Self {
+        Self { is_warning, ..self }
     }
 
     /// Adds a command that only a card has room for.

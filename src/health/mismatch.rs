@@ -80,10 +80,10 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             (problem, step)
         }
         Mismatch::Clock { host, skew } => {
-            let gap = rough(millis(skew.saturating_abs()));
+            let difference = rough(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
             (
-                format!("the clock of {host} is {gap} {side} the store's"),
+                format!("the clock of {host} is {difference} {side} the store's"),
                 format!("synchronize the clock of {host}; 'dblock doctor' there compares the two"),
             )
         }

@@ -39,8 +39,8 @@ pub(crate) struct Overview {
     pub outputs: HashMap<Key, String>,
     /// The marks of `--once` and `--order`, if one key is shown.
     pub marks: Vec<Mark>,
-    /// Why waiters or the history could not be read.
-    pub gap: Option<String>,
+    /// What could not be read, and why: the waiters or the history.
+    pub unread: Option<String>,
     pub diagnoses: BTreeMap<Key, Diagnosis>,
     /// Writes the commands that the diagnoses suggest.
     pub suggester: Suggester,
@@ -49,6 +49,23 @@ pub(crate) struct Overview {
 }
 
 impl Overview {
+    /// Joins the rows and the schedules that a store has listed. A server may sort by other rules.
+    pub(crate) fn of_lock_table(mut rows: Vec<Holder>, mut schedules: Vec<ScheduleState>) -> Self {
+        rows.sort_unstable_by(|a, b| {
+            (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot))
+        });
+        schedules.sort_unstable_by(|a, b| a.job.key().cmp(b.job.key()));
+        let mut overview = Self {
+            rows,
+            ..Self::default()
+        };
+        for state in schedules {
+            let holders = overview.rows_of(state.job.key());
+            overview.schedules.push(state.with_holders(holders));
+        }
+        overview
+    }
+
     /// Returns every key that has a row, a schedule or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);

@@ -93,7 +93,7 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
     let diagnosis = Diagnosis::new(Trouble::Stuck, &headline, &step)
         .and(stop.with_effect(&release.effect))
         .and(FollowUp::new("if slow", "if it is only slow", allow));
-    Some(diagnosis.mild_if(has_time_left && !facts.is_overdue()))
+    Some(diagnosis.warning_if(has_time_left && !facts.is_overdue()))
 }
 
 /// A job is overdue while a person blocks or holds its key.
@@ -274,7 +274,7 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
     let host = &last_run.claimant.host;
     let headline = format!("since {since}, {stopped}{failed}, last on {host}");
     let step = "if nobody has meant to stop it, check whether its caller times it out";
-    Diagnosis::new(Trouble::Failing, &headline, step).mild_if(true)
+    Diagnosis::new(Trouble::Failing, &headline, step).warning_if(true)
 }
 
 /// Returns whether a failed run still needs attention.

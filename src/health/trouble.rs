@@ -95,7 +95,7 @@ impl Trouble {
         kinds.find(|kind| kind.policy().name == name)
     }
 
-    /// Returns whether a diagnosis of this kind may be [mild](super::Diagnosis::is_mild). The others
+    /// Returns whether a diagnosis of this kind may be [mild](super::Diagnosis::is_warning). The others
     /// are told with a lower severity only during maintenance, and after a restore.
     pub(crate) fn can_be_mild(self) -> bool {
         matches!(self, Self::Stuck | Self::Failing)

@@ -45,3 +45,8 @@ pub(crate) use run_details::RunDetails;
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use stamp::Stamp;
 pub(crate) use variants::Variants;
+
+#[cfg(test)]
+mod tests {
+    mod stored_format;
+}

@@ -74,7 +74,7 @@ impl ScheduleState {
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
         let is_blocked = holders.iter().any(|row| row.state == State::Blocked);
         remarks.is_obstacle_reported = gives_up
-            && !due.attended
+            && !due.trigger.is_manual()
             && if is_blocked {
                 self.has_reported_block(&due, &holders)
             } else {
@@ -108,6 +108,7 @@ impl ScheduleState {
 mod tests {
     use super::*;
     use crate::lock::Token;
+    use crate::schedule::Trigger;
     use crate::schedule::fixtures::{TestKey, at, hourly};
 
     #[test]
@@ -139,9 +140,9 @@ mod tests {
         let polls = [(); 6].map(|()| key.arrive(&hourly(60)).polls);
         assert_eq!(polls, [false, false, false, false, true, true]);
 
-        let mut by_hand = hourly(60);
-        by_hand.attended = true;
-        assert!(!key.arrive(&by_hand).polls);
+        let mut manual = hourly(60);
+        manual.trigger = Trigger::Terminal;
+        assert!(!key.arrive(&manual).polls);
     }
 
     #[test]
@@ -166,9 +167,12 @@ mod tests {
     #[test]
     fn a_start_learns_the_due_time_of_the_last_success() {
         let mut key = TestKey::default();
-        assert_eq!(key.arrive(&hourly(60)).due.last_due, None);
+        assert_eq!(key.arrive(&hourly(60)).due.admission.last_due, None);
         key.run(&hourly(60), 0);
         key.run(&hourly(120), 3);
-        assert_eq!(key.arrive(&hourly(180)).due.last_due, Some(at(60)));
+        assert_eq!(
+            key.arrive(&hourly(180)).due.admission.last_due,
+            Some(at(60))
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! What the end of a run records in the schedule's note and in the journal.
 
-use super::decision::due::{Course, Due};
+use super::decision::due::Due;
 use super::decision::last_success;
+use super::decision::start::Course;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Entry, Grant, Now, Released};
@@ -70,7 +71,7 @@ impl ScheduleState {
             && run.token == entry.grant.token.0
         {
             // A person may stop their own runs as often as they like.
-            run.ended = due.course != Course::Interrupted || due.attended;
+            run.ended = due.course != Course::Interrupted || due.trigger.is_manual();
         }
         if entry.succeeded() {
             journal.record_or_add(due).done = true;
@@ -101,6 +102,7 @@ impl ScheduleState {
 
 #[cfg(test)]
 mod tests {
+    use crate::schedule::Trigger;
     use std::time::Duration;
 
     use super::*;
@@ -162,7 +164,7 @@ mod tests {
         note_unscheduled(&mut key.rows, &exited(&lease(2, 1), 0), now(70));
         assert!(!is_open(&key, 71));
         let mut trial = interval(100);
-        trial.attended = true;
+        trial.trigger = Trigger::Terminal;
         key.check_out(&lease(3, 1), 0, &trial, 101);
         assert!(is_open(&key, 120));
     }

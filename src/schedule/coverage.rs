@@ -30,7 +30,7 @@ impl ScheduleState {
     ) -> (Coverage, Option<Missed>) {
         let mut coverage = self.coverage.clone();
         // With a wrong clock, the due time cannot be compared with any other.
-        if due.skew != 0 {
+        if due.admission.skew != 0 {
             return (coverage, None);
         }
         if coverage.token != last_success.0 {
@@ -168,7 +168,7 @@ impl ReplacedLine {
             return;
         };
         let mut due = Due::starting_at(Every::Calendar(calendar.clone()), self.next);
-        due.grace = self.grace.map(Duration::from_millis);
+        due.policy.grace = self.grace.map(Duration::from_millis);
         for _ in 0..MISSED_MAX {
             let reach = self.reach(&due);
             if success <= due.at - reach {

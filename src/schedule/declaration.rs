@@ -52,7 +52,7 @@ pub(crate) fn declare(
     now: Now,
 ) {
     let mut due = Due::starting_at(every.clone(), now.store_time().taken_as_host_time());
-    due.grace = grace;
+    due.policy.grace = grace;
     let stored = ScheduleState::of(rows, now);
     let stored = stored.as_ref();
     let mut journal = stored.map_or_else(Journal::default, |state| state.job.journal.clone());

@@ -52,8 +52,8 @@ pub(super) fn start_of_any_line(host: &str, fields: &str, command: &str, minute:
         ..Claimant::default()
     };
     let mut due = Due::starting_at(Every::Calendar(calendar), at(minute));
-    due.job = JobIdentity::new(&who, command, None);
-    due.origin = Some(Origin::new(host, "", command, None));
+    due.identity.job = JobIdentity::new(&who, command, None);
+    due.identity.origin = Some(Origin::new(host, "", command, None));
     due
 }
 

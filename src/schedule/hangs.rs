@@ -27,12 +27,12 @@ impl ScheduleState {
             .filter(|report| !due.is_a_day_after(report.started));
         let report = recent.unwrap_or(HangReport {
             token: run.grant.token.0,
-            reporter: due.id,
+            reporter: due.identity.id,
             started: due.started,
         });
         self.coverage.hang = Some(report);
         // A repeated call finds its own start recorded, and gets the same answer again.
-        report.reporter != due.id
+        report.reporter != due.identity.id
     }
 }
 
@@ -47,7 +47,7 @@ mod tests {
         run.expires_at = now(minute).clock + 30_000;
         run.ttl = std::time::Duration::from_secs(30);
         let mut due = hourly(minute);
-        due.id = id;
+        due.identity.id = id;
         let answer = key.check_in(&due, Stage::Refused, minute);
         answer.skip_reason.is_none() && !answer.remarks.is_obstacle_reported
     }

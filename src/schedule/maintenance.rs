@@ -64,7 +64,7 @@ impl ScheduleState {
         match &mut self.coverage.maintenance {
             Some(maintenance) if holders.iter().any(Holder::is_maintenance) => {
                 // A repeated call finds its own start recorded, and gets the same answer again.
-                *maintenance.reporter.get_or_insert(due.id) != due.id
+                *maintenance.reporter.get_or_insert(due.identity.id) != due.identity.id
             }
             _ => false,
         }
@@ -86,11 +86,10 @@ impl ScheduleState {
     }
 
     /// Returns the due time whose hosts will still be waiting when a block ends, and then run the job.
-    pub(crate) fn put_off_until(&self, end: StoreTime) -> Option<StoreTime> {
+    pub(crate) fn put_off_until(&self, end: StoreTime, is_running: bool) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.open_due_time_before(end)?;
-        let has_had_its_run =
-            due <= job.now && (job.running.is_some() || job.failed_at() >= Some(due));
+        let has_had_its_run = due <= job.now && (is_running || job.failed_at() >= Some(due));
         (end <= job.end_of_wait(due) && !has_had_its_run).then_some(due)
     }
 
@@ -155,7 +154,7 @@ mod tests {
         block(&mut key, 70, Some(200));
         let silent = [1, 2].map(|id| {
             let mut due = hourly(120);
-            due.id = id;
+            due.identity.id = id;
             key.check_in(&due, Stage::Refused, 120)
                 .remarks
                 .is_obstacle_reported
@@ -202,7 +201,7 @@ mod tests {
     #[test]
     fn a_due_time_is_only_put_off_if_the_block_ends_within_half_a_period_after_it() {
         let state = TestKey::with_successes(&[60]).state(70);
-        let put_off = [80, 125, 150, 151, 190].map(|end| state.put_off_until(at(end)));
+        let put_off = [80, 125, 150, 151, 190].map(|end| state.put_off_until(at(end), false));
         assert_eq!(
             put_off,
             [None, Some(at(120)), Some(at(120)), None, Some(at(180))]

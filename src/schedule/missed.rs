@@ -126,7 +126,7 @@ impl ScheduleState {
     /// Returns the gap between the last success and a success for `due`, if there is a new one.
     pub(super) fn missed_before(&self, due: &Due) -> Option<Missed> {
         // With a wrong clock, the two times cannot be compared.
-        if due.skew != 0 {
+        if due.admission.skew != 0 {
             return None;
         }
         // The line may have been edited. The gap begins once both the old and the new one were due.
@@ -152,7 +152,7 @@ impl ScheduleState {
 }
 
 impl Missed {
-    pub(super) fn once(due_time: StoreTime) -> Self {
+    pub(crate) fn once(due_time: StoreTime) -> Self {
         Self {
             count: 1,
             first: due_time,

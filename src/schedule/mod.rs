@@ -35,21 +35,20 @@ mod missed;
 mod resolve;
 mod restarts;
 mod state;
-#[cfg(test)]
-mod stored_format_tests;
 
 pub(crate) use advice::{Mismatch, Remarks, Warning, note_suspicion_told};
 pub(crate) use check_out::{note_run, note_unscheduled, release};
 pub use decision::calendar::Calendar;
 pub(crate) use decision::calendar::named_zone;
 pub(crate) use decision::decide::{CheckIn, Stage};
-pub(crate) use decision::due::{Course, default_grace};
+pub(crate) use decision::due::default_grace;
 pub use decision::due::{Due, Every};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;
 pub(crate) use decision::overdue::is_usual;
 pub(crate) use decision::preference::Preference;
 pub use decision::skip_reason::SkipReason;
+pub(crate) use decision::start::{Course, RunPolicy, StartIdentity, Trigger};
 pub(crate) use declaration::{Declarer, declare};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;

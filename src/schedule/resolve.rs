@@ -9,6 +9,7 @@ use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Kind, Now, State, to_millis};
 use crate::records::{Resolution, ScheduleNote, ScheduleRow};
+use crate::schedule::decision::start::Trigger;
 use crate::system::moment::StoreTime;
 
 /// Settles the due times that are in trouble. Returns the lease of a job that is running instead.
@@ -60,7 +61,7 @@ pub(crate) fn resolve(
 
     // The journal changes too, so that a start whose check-in overlaps with this has to repeat it.
     let mut journal = job.journal;
-    due.attended = true;
+    due.trigger = Trigger::Terminal;
     journal.record_or_add(&due).done = true;
     journal.write(rows, now);
     Ok(())

@@ -1,8 +1,9 @@
 //! Records the beginning of a run for `--at-most-once`, and the due times whose job was started again
 //! after an interruption.
 
-use super::decision::due::{Course, Due};
+use super::decision::due::Due;
 use super::decision::job::ScheduledJob;
+use super::decision::start::Course;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, Token};
 use crate::records::Ledger;
@@ -62,26 +63,33 @@ impl ScheduledJob {
             let restart = Restart {
                 due: run.due,
                 from: Some(run.job.host.clone()),
-                to: Some(due.job.host.clone()),
+                to: Some(due.host().to_owned()),
                 // A person knows what they are doing.
-                is_limited: !due.attended && (self.repeats.is_limited || due.limits_starts()),
+                is_limited: !due.trigger.is_manual()
+                    && (self.repeats.is_limited || due.policy.limits_starts()),
                 told_to: Vec::new(),
             };
-            due.restart_of.clone_from(&restart.from);
+            due.admission.restart_of.clone_from(&restart.from);
             let mut restarts = self.restarts();
             restarts.retain(|earlier| earlier.due != restart.due);
             restarts.push(restart);
             restarts.sort_by_key(|restart| restart.due);
             self.repeats.restarts = restarts;
         }
-        if !due.attended {
-            self.repeats.is_limited = due.limits_starts();
+        if !due.trigger.is_manual() {
+            self.repeats.is_limited = due.policy.limits_starts();
         }
-        if due.at_most_once && !self.repeats.begun.iter().any(|run| run.start == due.id) {
+        if due.policy.at_most_once
+            && !self
+                .repeats
+                .begun
+                .iter()
+                .any(|run| run.start == due.identity.id)
+        {
             self.repeats.begun.push(BegunRun {
                 stamp: due.stamp(),
-                start: due.id,
-                host: due.job.host.clone(),
+                start: due.identity.id,
+                host: due.host().to_owned(),
             });
         }
         self.journal.begin_run(due, token);
@@ -92,10 +100,12 @@ impl ScheduledJob {
     pub(super) fn note_course(&mut self, due: &Due, Token(token): Token) {
         match due.course {
             Course::NeverBegan => {
-                self.repeats.begun.retain(|run| run.start != due.id);
+                self.repeats
+                    .begun
+                    .retain(|run| run.start != due.identity.id);
                 self.repeats.unstarted = token;
             }
-            Course::Interrupted if due.attended => self.repeats.stopped = token,
+            Course::Interrupted if due.trigger.is_manual() => self.repeats.stopped = token,
             Course::Interrupted | Course::Finished => {}
         }
     }

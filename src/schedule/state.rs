@@ -70,6 +70,16 @@ impl ScheduleState {
         }
     }
 
+    /// Returns the state of a job whose key has these leases. A run in progress may keep the job from
+    /// being overdue.
+    pub(crate) fn with_holders(mut self, holders: &[Holder]) -> Self {
+        self.job.running = holders
+            .iter()
+            .find(|row| row.is_running())
+            .map(|run| run.held);
+        self
+    }
+
     /// Chooses among the answers to one check-in. A server of a quorum may have missed the last runs.
     pub(crate) fn decisive(mut copies: Vec<Self>) -> Option<Self> {
         copies.sort_by_key(Self::staleness);
@@ -117,7 +127,7 @@ mod tests {
     fn one_server_that_knows_of_an_earlier_run_keeps_a_job_from_running_twice() {
         let once_on = |host, id| {
             let mut due = start(host, "report", 120);
-            (due.at_most_once, due.id) = (true, id);
+            (due.policy.at_most_once, due.identity.id) = (true, id);
             due
         };
         let [mut missed_it, mut knows] = [(); 2].map(|()| TestKey::with_successes(&[60]));

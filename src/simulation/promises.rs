@@ -76,7 +76,7 @@ impl World {
                 .count()
         };
         let is_first = recorded(true) == 0;
-        let tries = run.wanted.due.as_ref().and_then(|due| due.tries);
+        let tries = run.wanted.due.as_ref().and_then(|due| due.policy.tries);
         let may_try = tries.is_none_or(|tries| recorded(false) < tries.into());
 
         let number = |run: &Run| match run.wanted.condition {

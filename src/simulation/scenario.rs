@@ -178,7 +178,7 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
         for round in 1..=3 {
             let shown = round * period + world.dice.span(SECOND);
             let mut due = Due::new(every.clone(), time_of_day(shown));
-            due.tries = tries;
+            due.policy.tries = tries;
             let run = world.add_run(shown + behind - ahead, drift);
             run.wanted = run.wanted.clone().scheduled(due);
             run.round = round;

@@ -227,7 +227,7 @@ impl DueTimes {
     pub(crate) fn of(due: Option<&Due>) -> Self {
         Self {
             due: due.and_then(|due| due.format(due.at)),
-            last_due: due.and_then(|due| due.format(due.last_due?)),
+            last_due: due.and_then(|due| due.format(due.admission.last_due?)),
         }
     }
 

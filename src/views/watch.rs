@@ -153,8 +153,8 @@ impl WatchView {
         if below > 0 {
             left += &format!("{below} more below  ");
         }
-        let gap = " ".repeat(screen.width.saturating_sub(width(&left) + width(keys)));
-        left + &gap + &Tone::Faint.paint(keys, Some(screen))
+        let padding = " ".repeat(screen.width.saturating_sub(width(&left) + width(keys)));
+        left + &padding + &Tone::Faint.paint(keys, Some(screen))
     }
 }
 

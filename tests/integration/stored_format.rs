@@ -1,7 +1,7 @@
 //! What the program stores for other hosts, as version 0.2.1 stored it: which column holds what,
 //! the slots, and the checksums that hosts must agree on. The literals must never change.
 //!
-//! The JSON within the rows is in `src/schedule/stored_format_tests.rs`.
+//! The JSON within the rows is in `src/records/tests/stored_format.rs`.
 
 use std::fs;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::commands::session::Session;
-use crate::lock::Key;
+use crate::lock::{Holder, Key};
 use crate::output::text::{moment_in_zone, some_of};
 use crate::output::{Suggester, duration_word, on_key};
 use crate::schedule::ScheduleState;
@@ -15,7 +15,7 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
     let Some(length) = length else { return };
     let only_key = if let [key] = keys { Some(*key) } else { None };
     let mut put_off = Vec::new();
-    for mut state in session
+    for state in session
         .ask(|store| store.logbooks(only_key))
         .unwrap_or_default()
     {
@@ -23,15 +23,12 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
         if keys.binary_search(&&key).is_err() {
             continue;
         }
-        if state.job.due_at() <= state.job.now {
-            let rows = session.rows(&key).unwrap_or_default();
-            state.job.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
-        }
-        put_off.extend(
-            state
-                .put_off_until(state.job.now + length)
-                .map(|due| (due, state)),
-        );
+        let is_running = state.job.due_at() <= state.job.now
+            && session
+                .rows(&key)
+                .is_ok_and(|rows| rows.iter().any(Holder::is_running));
+        let due = state.put_off_until(state.job.now + length, is_running);
+        put_off.extend(due.map(|due| (due, state)));
     }
     put_off.sort_by_key(|(due, state)| (*due, state.job.key().clone()));
     let line = match &put_off[..] {

@@ -117,7 +117,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
 fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     let mut filter = RowFilter::of_keys(query.keys.clone());
     filter.former_keys = FormerKeys::None;
-    let mut overview = listing::survey(session, &filter)?;
+    let mut overview = listing::read_overview(session, &filter)?;
     if let Some(host) = &query.host {
         let rows = overview
             .rows

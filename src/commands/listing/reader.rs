@@ -17,7 +17,7 @@ use crate::system::clock;
 const OUTPUTS: usize = 100;
 
 /// Reads the state of the selected keys, and diagnoses each of them.
-pub(in crate::commands) fn survey(
+pub(in crate::commands) fn read_overview(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<Overview, Error> {
@@ -25,12 +25,11 @@ pub(in crate::commands) fn survey(
         now: clock::host_time(),
         suggester: Suggester::current(),
         is_filtered: filter.has_pattern(),
-        ..Overview::default()
+        ..read_lock_table(session, filter)?
     };
-    read_lock_table(session, filter, &mut overview)?;
     // The locks and the alarm do not depend on the other tables.
     if let Err(error) = read_other_tables(session, filter, &mut overview) {
-        overview.gap = Some(format!("earlier runs ({error:#})"));
+        overview.unread = Some(format!("earlier runs ({error:#})"));
     }
     overview.judge();
     if filter.hides_rows() {
@@ -42,18 +41,18 @@ pub(in crate::commands) fn survey(
     Ok(overview)
 }
 
-/// Like [`survey`], with the output of jobs whose last run failed. Keys in trouble come first.
-pub(in crate::commands) fn survey_with_output(
+/// Like [`read_overview`], with the output of jobs whose last run failed. Keys in trouble come first.
+pub(in crate::commands) fn read_overview_with_output(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<Overview, Error> {
-    let mut overview = survey(session, filter)?;
+    let mut overview = read_overview(session, filter)?;
     let failed = overview.pasts.values().filter(|past| past.failures > 0);
     let runs = failed.filter_map(|past| past.last.as_ref());
     let mut grants: Vec<_> = runs.map(|run| run.grant.clone()).collect();
     grants.sort_by_key(|grant| !overview.diagnoses.contains_key(&grant.key));
     grants.truncate(OUTPUTS);
-    if !grants.is_empty() && overview.gap.is_none() {
+    if !grants.is_empty() && overview.unread.is_none() {
         let outputs = session.optional(|store| store.outputs(&grants))?;
         let outputs = outputs.into_iter();
         overview.outputs = outputs.map(|(grant, text)| (grant.key, text)).collect();
@@ -61,28 +60,13 @@ pub(in crate::commands) fn survey_with_output(
     Ok(overview)
 }
 
-/// Adds the rows and the schedules. A key is judged by all of its rows, even those that are not shown.
-fn read_lock_table(
-    session: &mut Session,
-    filter: &RowFilter,
-    overview: &mut Overview,
-) -> Result<(), Error> {
-    each_row(session, &filter.with_all_rows(), |row| {
-        overview.rows.push(row)
-    })?;
-    // A server may sort by other rules.
-    overview
-        .rows
-        .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
+/// Reads the rows and the schedules. A key is judged by all of its rows, even those that are not shown.
+fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
+    let mut rows = Vec::new();
+    each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
     let mut schedules = session.ask(|store| store.logbooks(filter.only_key()))?;
     schedules.retain(|schedule| filter.shows_key(schedule.job.key()));
-    schedules.sort_unstable_by(|a, b| a.job.key().cmp(b.job.key()));
-    for schedule in &mut schedules {
-        let mut rows = overview.rows_of(schedule.job.key()).iter();
-        schedule.job.running = rows.find(|row| row.is_running()).map(|row| row.held);
-    }
-    overview.schedules = schedules;
-    Ok(())
+    Ok(Overview::of_lock_table(rows, schedules))
 }
 
 /// Adds the waiters, the earlier runs and the skips.

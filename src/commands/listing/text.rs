@@ -3,7 +3,7 @@
 use anyhow::Error;
 
 use super::filter::RowFilter;
-use super::reader::survey_with_output;
+use super::reader::read_overview_with_output;
 use super::similar_keys::similar;
 use crate::commands::destination::screen;
 use crate::commands::session::Session;
@@ -15,11 +15,12 @@ pub(in crate::commands) fn status_text(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<(String, bool), Error> {
-    let mut overview = survey_with_output(session, filter)?;
+    let mut overview = read_overview_with_output(session, filter)?;
     if let Some(key) = filter.card_key() {
         overview.marks = Mark::latest(session.optional(|store| store.marks(key))?);
     }
-    let is_new = overview.keys().is_empty() && overview.marks.is_empty() && overview.gap.is_none();
+    let is_new =
+        overview.keys().is_empty() && overview.marks.is_empty() && overview.unread.is_none();
     let text = match filter.card_key() {
         Some(key) if is_new => {
             status::card(key, &overview, similar(session, key)?.as_deref(), screen())

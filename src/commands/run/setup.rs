@@ -54,7 +54,7 @@ impl Setup {
         let events = spec.claim.open_store(settings, call_limit, connects)?;
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
         let due = spec.due(&claimant, settings);
-        console.mailed = due.as_ref().is_some_and(|due| !due.attended);
+        console.mailed = due.as_ref().is_some_and(|due| !due.trigger.is_manual());
         let mut setup = Self {
             console,
             claimant,

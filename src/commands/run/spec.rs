@@ -1,12 +1,11 @@
 //! The arguments of `dblock run` as plain values. Nothing after this reads the command line.
 
 use std::ffi::OsString;
-use std::time::Duration;
 
 use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
-use crate::cli::{LeftoversArg, RunOptions, StrayWord, Trigger};
+use crate::cli::{LeftoversArg, RunOptions, StrayWord, TriggerArg};
 use crate::commands::claim::Claim;
 use crate::config;
 use crate::job::child::JobSpec;
@@ -17,7 +16,7 @@ use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind, TimeLimit, Ttl};
 use crate::output;
 use crate::records::{Condition, JobIdentity, Origin, RunDetails};
-use crate::schedule::{Due, Every, Preference};
+use crate::schedule::{Due, Every, Preference, RunPolicy, StartIdentity, Trigger};
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
 
@@ -33,12 +32,8 @@ pub(super) struct RunSpec {
     pub need_own_lease: Vec<&'static str>,
     accepts_other_statuses: bool,
     every: Option<Every>,
-    tries: Option<u16>,
-    grace: Option<Duration>,
-    trigger: Option<Trigger>,
-    at_most_once: bool,
-    latest_start: Option<Duration>,
-    preference: Option<Preference>,
+    policy: RunPolicy,
+    trigger: Option<TriggerArg>,
     /// The options that a command needs to run the job in the same way, apart from its schedule.
     rerun_options: Vec<String>,
     stray_word: Option<StrayWord>,
@@ -102,15 +97,17 @@ impl RunSpec {
             need_own_lease: need_own_lease.into_iter().flatten().collect(),
             accepts_other_statuses: !args.success_exit.is_empty(),
             every: args.every.clone(),
-            tries: args.tries,
-            grace: args.grace,
             trigger: args.trigger,
-            at_most_once: args.at_most_once,
-            latest_start: args.lock.wait.flatten(),
-            preference: args
-                .prefer
-                .as_ref()
-                .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
+            policy: RunPolicy {
+                tries: args.tries,
+                grace: args.grace,
+                at_most_once: args.at_most_once,
+                latest_start: args.lock.wait.flatten(),
+                preference: args
+                    .prefer
+                    .as_ref()
+                    .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
+            },
             rerun_options: rerun_options(args),
             stray_word: args.stray_word.clone(),
         }
@@ -145,7 +142,7 @@ impl RunSpec {
         let has_nameless_zone = calendar.is_some_and(|calendar| !calendar.has_named_zone());
         RunDetails {
             stopped_by: None,
-            restart_of: due.and_then(|due| due.restart_of.clone()),
+            restart_of: due.and_then(|due| due.admission.restart_of.clone()),
             options: self.rerun_options.clone(),
             zone: config::tz().filter(|_| has_nameless_zone),
         }
@@ -156,7 +153,7 @@ impl RunSpec {
     }
 
     pub(super) fn may_let_others_go_first(&self) -> bool {
-        self.is_scheduled() && self.preference.is_some()
+        self.is_scheduled() && self.policy.preference.is_some()
     }
 
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
@@ -170,24 +167,22 @@ impl RunSpec {
             names_zone = calendar.remove_zone(&name);
         }
         let mut due = Due::starting_at(every, clock::host_time());
-        // Hosts whose clocks agree may well start in the same millisecond.
-        due.id = uuid::Uuid::new_v4().as_fields().0.into();
         due.names_zone = names_zone;
-        due.tries = self.tries;
-        due.grace = self.grace;
-        due.at_most_once = self.at_most_once;
-        due.latest_start = self.latest_start;
-        due.preference.clone_from(&self.preference);
-        due.is_forced = self.trigger == Some(Trigger::Manual);
-        due.attended = match self.trigger {
-            Some(trigger) => trigger == Trigger::Manual,
-            None => output::is_attended(),
+        due.policy = self.policy.clone();
+        due.trigger = match self.trigger {
+            Some(TriggerArg::Manual) => Trigger::Forced,
+            None if output::is_attended() => Trigger::Terminal,
+            _ if processes::is_reboot_job() => Trigger::Reboot,
+            _ => Trigger::Scheduler,
         };
-        due.catches_up = processes::is_reboot_job();
         let schema = settings.schema.as_deref();
         let command = config::command_for_job_id(&self.command);
-        due.job = JobIdentity::new(who, &command, schema);
-        due.origin = Some(Origin::new(&who.host, &config::machine(), &command, schema));
+        due.identity = StartIdentity {
+            // Hosts whose clocks agree may well start in the same millisecond.
+            id: uuid::Uuid::new_v4().as_fields().0.into(),
+            job: JobIdentity::new(who, &command, schema),
+            origin: Some(Origin::new(&who.host, &config::machine(), &command, schema)),
+        };
         Some(due.in_one_of(&config::cron_zones()))
     }
 

@@ -35,7 +35,7 @@ fn judge(
     filter: &RowFilter,
 ) -> Result<CheckResult, Error> {
     let mut result = CheckResult::default();
-    let overview = listing::survey(&mut session, filter)?;
+    let overview = listing::read_overview(&mut session, filter)?;
     result.add_rows(&overview, args.max_held);
     if let Some(max_age) = args.max_age {
         for key in &filter.keys {

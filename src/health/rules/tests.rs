@@ -159,14 +159,9 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
             }
         }
     }
-    if let Some(mut schedule) = ScheduleState::of(&noted, now(NOW)) {
-        schedule.job.running = overview
-            .rows_of(&key)
-            .iter()
-            .find(|row| row.is_running())
-            .map(|row| row.held);
-        overview.schedules.push(schedule);
-    }
+    let schedule = ScheduleState::of(&noted, now(NOW));
+    let schedule = schedule.map(|state| state.with_holders(overview.rows_of(&key)));
+    overview.schedules.extend(schedule);
     let successes: Vec<_> = entries
         .iter()
         .filter(|entry| entry.succeeded())
@@ -303,7 +298,7 @@ fn healthy_key_has_no_diagnosis() {
 
 #[test]
 fn only_the_results_of_the_job_itself_are_critical() {
-    for (story, is_mild) in [
+    for (story, is_warning) in [
         ("stopped 2h, stopped 1h", true),
         ("failed 3h, stopped 2h, failed 1h", false),
         ("cron, ok 29h, stopped 5h", false),
@@ -315,8 +310,8 @@ fn only_the_results_of_the_job_itself_are_critical() {
         ("daily, ok 31h, held 7h", false),
     ] {
         assert_eq!(
-            diagnosis_of(story).expect(story).is_mild,
-            is_mild,
+            diagnosis_of(story).expect(story).is_warning,
+            is_warning,
             "{story}"
         );
     }

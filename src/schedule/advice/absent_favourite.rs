@@ -15,7 +15,7 @@ impl Observer<'_> {
             return;
         }
         let known = self.evidence.origins.absent_favourite.take();
-        self.evidence.origins.absent_favourite = due.preference.as_ref().map(|preference| {
+        self.evidence.origins.absent_favourite = due.policy.preference.as_ref().map(|preference| {
             let host = String::from_iter(preference.favourite.chars().take(NAME_MAX));
             let known = known.filter(|known| known.host == host);
             known.unwrap_or(AbsentFavourite {

@@ -29,7 +29,7 @@ struct TwoCommands {
 impl TwoCommands {
     /// Compares a start with an earlier one of its machine.
     fn of(due: &Due, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
-        let own = due.origin?;
+        let own = due.identity.origin?;
         if own.command == earlier.command || !are_together(earlier.at, due.started) {
             return None;
         }
@@ -58,7 +58,7 @@ impl Observer<'_> {
         let two = match pair.runner {
             Some(runner) if pair.has_one_host() => {
                 let start_of_run = Start::of(runner, run.started);
-                let two = TwoCommands::of(due, start_of_run, &due.job)?;
+                let two = TwoCommands::of(due, start_of_run, &due.identity.job)?;
                 // Another machine may run the job next time.
                 self.evidence.origins.watch.note(pair, true);
                 two
@@ -85,17 +85,18 @@ impl Observer<'_> {
         let Pair { due, run, .. } = pair;
         let watch = &mut self.evidence.origins.watch;
         // The ids of an earlier version's run may be equal although its command is not.
-        let may_differ = pair.runner.is_none() && due.job.command != run.job.command;
+        let may_differ = pair.runner.is_none() && due.identity.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
         let first_start = watch.note(pair, differs)?;
         // A job with another id is the clearer example.
-        let is_clearer = |known: &JobIdentity| known.id == run.job.id && due.job.id != run.job.id;
+        let is_clearer =
+            |known: &JobIdentity| known.id == run.job.id && due.identity.job.id != run.job.id;
         if differs && watch.other.as_ref().is_none_or(is_clearer) {
-            watch.other = Some(due.job.clone());
+            watch.other = Some(due.identity.job.clone());
         }
         let other_job = match &watch.other {
-            Some(known) if !differs || known.host == due.job.host => known,
-            _ => &due.job,
+            Some(known) if !differs || known.host == due.host() => known,
+            _ => &due.identity.job,
         };
         TwoCommands::of(due, first_start, other_job)
     }
@@ -232,7 +233,7 @@ mod tests {
         let mut key = TestKey::default();
         for minute in [60, 120, 180] {
             let mut earlier_version = start("b", FIRST.1, minute);
-            earlier_version.origin = None;
+            earlier_version.identity.origin = None;
             key.run(&earlier_version, 0);
             for (host, command) in [FIRST, SECOND] {
                 key.arrive(&start(host, command, minute));

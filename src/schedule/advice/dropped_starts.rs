@@ -67,7 +67,7 @@ impl Observer<'_> {
             let host = running
                 .map(|run| &*run.claimant.host)
                 .or(self.job.last_host());
-            return host.is_some_and(|host| short_host(host) != due.job.host);
+            return host.is_some_and(|host| short_host(host) != due.host());
         };
         if pair.has_one_host() || self.runs_too_often(due) {
             return false;
@@ -114,6 +114,7 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::records::Journal;
+    use crate::schedule::Trigger;
     use crate::schedule::decision::due::HOUR;
     use crate::schedule::fixtures::{TestKey, at, hourly, now, start};
     use crate::schedule::{Every, Stage};
@@ -203,11 +204,11 @@ mod tests {
     #[test]
     fn a_person_and_a_start_that_catches_up_may_come_at_any_time() {
         let mut key = TestKey::with_successes(&[60]);
-        let mut by_hand = hourly(80);
-        by_hand.attended = true;
-        assert_eq!(key.arrive(&by_hand).mismatch(), None);
+        let mut manual = hourly(80);
+        manual.trigger = Trigger::Terminal;
+        assert_eq!(key.arrive(&manual).mismatch(), None);
         let mut catching_up = hourly(100);
-        catching_up.catches_up = true;
+        catching_up.trigger = Trigger::Reboot;
         assert_eq!(key.arrive(&catching_up).mismatch(), None);
         assert!(dropped(&key).is_empty());
     }

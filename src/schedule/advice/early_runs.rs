@@ -12,6 +12,7 @@ use super::evidence::{Advice, Observer};
 use super::remarks::Mismatch;
 use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::Due;
+use crate::schedule::decision::start::Trigger;
 use crate::system::moment::HostTime;
 
 /// How many runs in a row have to be early. Fewer may be hosts that take over from each other.
@@ -19,7 +20,7 @@ const IN_A_ROW: usize = 3;
 
 impl Observer<'_> {
     pub(super) fn check_for_early_runs(&mut self, due: &Due) {
-        if !due.is_interval() || due.catches_up {
+        if !due.is_interval() || due.trigger == Trigger::Reboot {
             return;
         }
         let Some(last) = self.job.journal.position(due) else {

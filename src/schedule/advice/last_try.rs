@@ -44,7 +44,7 @@ mod tests {
     fn the_first_later_start_within_the_grace_reports_and_after_it_one_in_each_half_hour() {
         let with_one_try = |minute| {
             let mut due = hourly(minute);
-            due.tries = Some(1);
+            due.policy.tries = Some(1);
             due
         };
         let mut key = TestKey::default();

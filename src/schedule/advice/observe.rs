@@ -7,6 +7,7 @@ use crate::schedule::decision::clock::HostClock;
 use crate::schedule::decision::decide::{Decision, Stage};
 use crate::schedule::decision::due::Due;
 use crate::schedule::decision::skip_reason::SkipReason;
+use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
     /// Records what a start shows, and returns what it has to say if it runs nothing.
@@ -23,7 +24,7 @@ impl Observer<'_> {
             ..Remarks::default()
         };
         // A person may start any command at any time.
-        if !due.attended {
+        if !due.trigger.is_manual() {
             if stage == Stage::Arriving {
                 self.note_second_line(due);
                 let skip_reason = decision.skip_reason.as_ref();
@@ -40,7 +41,7 @@ impl Observer<'_> {
         if let Some(token) = decision.begins_run(stage) {
             self.observe_run(due, token);
         }
-        if !due.attended {
+        if !due.trigger.is_manual() {
             self.check_for_early_runs(due);
         }
         remarks
@@ -55,7 +56,7 @@ impl Observer<'_> {
         ends_here: bool,
     ) -> Option<Warning> {
         let due = &decision.due;
-        let should_be_on_time = !decision.clock.is_wrong() && !due.catches_up;
+        let should_be_on_time = !decision.clock.is_wrong() && due.trigger != Trigger::Reboot;
         let wrong_time = if stage == Stage::Arriving && should_be_on_time {
             self.check_start_time(due, holders)
         } else {
@@ -72,7 +73,7 @@ impl Observer<'_> {
 
     fn observe_run(&mut self, due: &Due, token: Token) {
         // A second job that takes over would hide the failure of the first.
-        if !due.attended {
+        if !due.trigger.is_manual() {
             self.check_for_two_jobs_at_takeover(due);
             self.note_preference(due);
         }
@@ -90,7 +91,7 @@ impl Observer<'_> {
 fn clock_mismatch(decision: &Decision) -> Option<Mismatch> {
     match decision.clock {
         HostClock::Wrong { skew, is_news } if is_news => Some(Mismatch::Clock {
-            host: decision.due.job.host.clone(),
+            host: decision.due.host().to_owned(),
             skew,
         }),
         _ => None,

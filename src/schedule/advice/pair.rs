@@ -19,12 +19,12 @@ pub(super) struct Pair<'a> {
 impl Pair<'_> {
     /// Returns the origins of the start and of the run.
     pub(super) fn origins(&self) -> Option<(Origin, Origin)> {
-        self.due.origin.zip(self.runner)
+        self.due.identity.origin.zip(self.runner)
     }
 
     /// Returns whether the commands are equal, or differ only in the names of their hosts.
     pub(super) fn has_one_command(&self) -> bool {
-        let (start, run) = (&self.due.job, &self.run.job);
+        let (start, run) = (&self.due.identity.job, &self.run.job);
         match self.origins() {
             Some((start, run)) => start.command == run.command || start.anonymous == run.anonymous,
             None => {
@@ -34,7 +34,7 @@ impl Pair<'_> {
     }
 
     pub(super) fn has_one_program(&self) -> bool {
-        let (start, run) = (&self.due.job, &self.run.job);
+        let (start, run) = (&self.due.identity.job, &self.run.job);
         match self.origins() {
             Some((start, run)) => start.program == run.program,
             None => start.program() == run.program() && start.schema == run.schema,
@@ -44,7 +44,7 @@ impl Pair<'_> {
     pub(super) fn has_one_host(&self) -> bool {
         match self.origins() {
             Some((start, run)) => start.machine == run.machine,
-            None => self.due.job.host == self.run.job.host,
+            None => self.due.host() == self.run.job.host,
         }
     }
 
@@ -55,7 +55,7 @@ impl Pair<'_> {
 
     /// Returns the job that ran, and the one that did not.
     pub(super) fn jobs(&self) -> [JobIdentity; 2] {
-        [self.run.job.clone(), self.due.job.clone()]
+        [self.run.job.clone(), self.due.identity.job.clone()]
     }
 }
 
@@ -84,9 +84,9 @@ impl Observer<'_> {
         {
             self.evidence.origins.other_line = Some((last.line, last.origin.machine));
         }
-        self.evidence.origins.runner = due.origin.map(|origin| RunOrigin {
+        self.evidence.origins.runner = due.identity.origin.map(|origin| RunOrigin {
             origin,
-            job: due.job.checksum(),
+            job: due.identity.job.checksum(),
             line,
         });
     }
@@ -94,7 +94,8 @@ impl Observer<'_> {
     /// Notices that a host which has just run the job under one line starts it under another.
     /// Somebody wants both runs, so the second is no sign that hosts disagree about the time.
     pub(super) fn note_second_line(&mut self, due: &Due) {
-        let (Some(origin), Some(earlier)) = (due.origin, self.job.journal.record_before(due))
+        let (Some(origin), Some(earlier)) =
+            (due.identity.origin, self.job.journal.record_before(due))
         else {
             return;
         };

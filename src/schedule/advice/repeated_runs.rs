@@ -62,7 +62,7 @@ mod tests {
         let calendar = format!("CRON_TZ={zone} 0 0,2 * * *");
         let every = Every::Calendar(calendar.parse().expect("a calendar"));
         let mut due = Due::starting_at(every, at(hour * 60));
-        due.job.host = zone.into();
+        due.identity.job.host = zone.into();
         key.run(&due, 0);
     }
 

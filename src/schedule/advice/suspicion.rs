@@ -263,7 +263,7 @@ mod tests {
     fn clones_that_share_a_name_are_two_hosts() {
         let starts = |minute| {
             let mut clone = start("web", "run west", minute);
-            clone.origin = clone.origin.map(|origin| Origin {
+            clone.identity.origin = clone.identity.origin.map(|origin| Origin {
                 machine: 7,
                 ..origin
             });

@@ -14,6 +14,7 @@ use crate::records::journal::CommandDifference;
 use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{JobIdentity, Journal, Origin, Origins, Variants};
+use crate::schedule::decision::start::Trigger;
 use crate::schedule::fixtures::{TestKey, at, lease, now, start_of_any_line};
 use crate::schedule::{Due, Every, SkipReason, Stage};
 use crate::system::moment::HostTime;
@@ -36,7 +37,7 @@ struct Step {
     line: usize,
     clock_ahead: u32,
     tries: Option<u16>,
-    attended: bool,
+    is_manual: bool,
     status: Option<u8>,
     /// What the advice's records hold when it comes.
     forgery: Forgery,
@@ -77,11 +78,11 @@ fn some_start() -> impl Strategy<Value = Due> {
 }
 
 fn job() -> impl Strategy<Value = JobIdentity> {
-    some_start().prop_map(|due| due.job)
+    some_start().prop_map(|due| due.identity.job)
 }
 
 fn origin() -> impl Strategy<Value = Origin> {
-    some_start().prop_map(|due| due.origin.expect("an origin"))
+    some_start().prop_map(|due| due.identity.origin.expect("an origin"))
 }
 
 prop_compose! {
@@ -100,8 +101,8 @@ prop_compose! {
         };
         Origins {
             runner: runner.map(|due| RunOrigin {
-                origin: due.origin.expect("an origin"),
-                job: due.job.checksum(),
+                origin: due.identity.origin.expect("an origin"),
+                job: due.identity.job.checksum(),
                 line: due.stamp().line,
             }),
             other_line: None,
@@ -160,11 +161,11 @@ prop_compose! {
         (host, command, line) in (0..HOSTS.len(), 0..COMMANDS.len(), 0..LINES.len()),
         clock_ahead in prop_oneof![9 => Just(0), 1 => Just(180)],
         tries in option::of(1..3_u16),
-        attended in prop::bool::weighted(0.1),
+        is_manual in prop::bool::weighted(0.1),
         status in option::weighted(0.8, 0..2_u8),
         forgery in forgery(),
     ) -> Step {
-        Step { pause, host, command, line, clock_ahead, tries, attended, status, forgery }
+        Step { pause, host, command, line, clock_ahead, tries, is_manual, status, forgery }
     }
 }
 
@@ -188,7 +189,10 @@ fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], Verdict)> {
         if LINES[step.line].is_none() {
             due = due.moved(Every::Interval(due.period()), due.started);
         }
-        (due.tries, due.attended) = (step.tries, step.attended);
+        due.policy.tries = step.tries;
+        if step.is_manual {
+            due.trigger = Trigger::Terminal;
+        }
 
         let on_arrival = Journal::read(&key.rows).dues.len();
         let arrived = key.check_in(&due, Stage::Arriving, minute);

@@ -20,6 +20,7 @@ use crate::records::JobIdentity;
 use crate::records::journal::{COMMAND_IDS_MAX, CommandDifference};
 use crate::records::variants::Suspicion;
 use crate::schedule::decision::due::{Due, MINUTE};
+use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
     /// Looks at a start that another run serves, and records what their commands show.
@@ -36,11 +37,11 @@ impl Observer<'_> {
             return self.record_difference(&pair, other_job, true);
         }
         // The ids ignore dates.
-        if pair.has_one_command() || pair.are_variants() || pair.run.job.id == due.job.id {
+        if pair.has_one_command() || pair.are_variants() || pair.run.job.id == due.identity.job.id {
             return None;
         }
         let cannot_wait = due.is_rare() && self.is_next_in_a_loop(&pair);
-        self.record_difference(&pair, due.job.clone(), cannot_wait)
+        self.record_difference(&pair, due.identity.job.clone(), cannot_wait)
     }
 
     /// Returns whether the host of the run starts the key again, as a script with a loop does. A line
@@ -48,9 +49,9 @@ impl Observer<'_> {
     /// right after the run counts.
     fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
         let due = pair.due;
-        let asks_once = due.grace.is_none() && due.is_on_time();
+        let asks_once = due.policy.grace.is_none() && due.is_on_time();
         let follows_run = pair.run.ended && self.job.age() < MINUTE;
-        pair.has_one_host() && !due.catches_up && (asks_once || follows_run)
+        pair.has_one_host() && due.trigger != Trigger::Reboot && (asks_once || follows_run)
     }
 
     /// Looks at a start that another run serves, and follows their commands if they are variants.
@@ -119,7 +120,7 @@ impl Observer<'_> {
 
     /// Returns the recorded difference, if the one within a pair is a part of it.
     fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
-        let (skipped, run) = (&pair.due.job, &pair.run);
+        let (skipped, run) = (&pair.due.identity.job, &pair.run);
         let difference = self.job.journal.command_difference.as_ref()?;
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
@@ -134,7 +135,7 @@ impl Observer<'_> {
 /// what was known before this start.
 fn are_two_jobs(pair: &Pair<'_>, difference: &CommandDifference) -> bool {
     let Pair { due, run, .. } = pair;
-    let skipped = &due.job;
+    let skipped = &due.identity.job;
     let other_schema = skipped.schema != run.job.schema;
 
     let same_host = pair.has_one_host();
@@ -219,7 +220,7 @@ mod tests {
             let start = |host, command, minute| {
                 let mut due = start(host, command, minute)
                     .moved(start_of_line(host, fields, minute).every, at(minute));
-                due.grace = grace;
+                due.policy.grace = grace;
                 due
             };
             let mut key = TestKey::default();
@@ -264,9 +265,9 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&start("web-1", "report", 60), 0);
         let mut other = start("web-2", "report", 60);
-        other.job.id += 1;
-        other.job.schema = Some("shop".into());
-        other.origin = Some(Origin::new("web-2", "", "report", Some("shop")));
+        other.identity.job.id += 1;
+        other.identity.job.schema = Some("shop".into());
+        other.identity.origin = Some(Origin::new("web-2", "", "report", Some("shop")));
         let mismatch = key.arrive(&other).mismatch();
         assert!(matches!(mismatch, Some(Mismatch::Jobs(_))));
     }
@@ -282,9 +283,9 @@ mod tests {
     #[test]
     fn a_run_by_a_person_is_no_difference() {
         let mut key = TestKey::default();
-        let mut by_hand = start("web-1", "repair", 60);
-        by_hand.attended = true;
-        key.run(&by_hand, 0);
+        let mut manual = start("web-1", "repair", 60);
+        manual.trigger = Trigger::Terminal;
+        key.run(&manual, 0);
         assert_eq!(key.arrive(&start("web-1", "report", 60)).mismatch(), None);
     }
 }

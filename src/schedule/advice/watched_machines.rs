@@ -12,7 +12,7 @@ impl WatchList {
     /// Records a start if it `differs` or its machine is watched. Returns that machine's first
     /// recorded start for the due time, which may be this one.
     pub(super) fn note(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
-        let origin = pair.due.origin?;
+        let origin = pair.due.identity.origin?;
         let is_own = |watched: &WatchedMachine| watched.machine == origin.machine;
         if !differs && !self.machines.iter().any(is_own) {
             return None;
@@ -46,7 +46,7 @@ impl WatchList {
             machine,
             ..WatchedMachine::default()
         };
-        if pair.due.job.id == pair.run.job.id {
+        if pair.due.identity.job.id == pair.run.job.id {
             self.machines.push(watched);
         } else {
             self.machines.insert(0, watched);

@@ -37,7 +37,7 @@ impl HostClock {
             Self::Accepted => due,
             // The start keeps its due time. The skew marks what it records as doubtful.
             Self::Disputed { skew } => {
-                due.skew = skew;
+                due.admission.skew = skew;
                 due
             }
             // The start gets the due time that it has by the store's clock.
@@ -82,7 +82,7 @@ impl ScheduledJob {
         // Without an earlier disagreement, the empty entry dates from 1970, so this one is news.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let has_just_agreed_with_store = |record: &DueRecord| {
-            let is_other_host = record.host != due.job.host;
+            let is_other_host = record.host != due.host();
             let is_recent = is_tolerable(record.started().ahead_of(store_time));
             is_other_host && record.skew == 0 && is_recent
         };
@@ -91,7 +91,7 @@ impl ScheduledJob {
         // Hosts that start together share the entry of the first.
         let is_news = !is_tolerable(wrong_clock.at.millis_after(store_time));
         if is_news {
-            wrong_clock.host.clone_from(&due.job.host);
+            wrong_clock.host.clone_from(&due.identity.job.host);
             wrong_clock.skew = skew;
             wrong_clock.at = store_time;
         }
@@ -129,7 +129,7 @@ mod tests {
         let skew = |store_minute| {
             let due = start("web-1", "report", 120);
             let decision = TestKey::default().check_in(&due, Stage::Arriving, store_minute);
-            decision.due.skew
+            decision.due.admission.skew
         };
         assert_eq!(skew(105), 0);
         assert_eq!(skew(135), 0);
@@ -157,7 +157,7 @@ mod tests {
         key.arrive(&start("web-1", "report", 60));
         let decision = arrive_ahead(&mut key, "fast", 60);
         assert_eq!(decision.due.at, at(60));
-        assert_eq!(decision.due.skew, 0);
+        assert_eq!(decision.due.admission.skew, 0);
         assert_eq!(decision.mismatch(), three_hours_ahead("fast"));
     }
 

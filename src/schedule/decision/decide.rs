@@ -79,7 +79,7 @@ pub(in crate::schedule) fn decide(
         (clock, job.journal.clock) = job.judge_clock(&due, call.waited);
         due = clock.adjust(due);
     }
-    due.last_due = job.last_success_before(&due);
+    due.admission.last_due = job.last_success_before(&due);
 
     // Does the job still have to run? After its grant, no holder is in a start's way.
     let in_the_way: &[Holder] = match call.stage {
@@ -94,7 +94,7 @@ pub(in crate::schedule) fn decide(
     let places_taken = job.journal.record(&due).map_or(0, |record| record.starts);
     let has_queue_place = places_taken < QUEUE_PLACES;
     let polls = match call.stage {
-        Stage::Arriving => may_be_needed && !has_queue_place && !due.attended,
+        Stage::Arriving => may_be_needed && !has_queue_place && !due.trigger.is_manual(),
         Stage::Polling => may_be_needed && is_taken(holders),
         Stage::Refused | Stage::Granted(_) => false,
     };

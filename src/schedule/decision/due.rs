@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::calendar::Calendar;
-use super::preference::Preference;
-use crate::records::{JobIdentity, Origin, Stamp};
+use super::start::{Admission, Course, RunPolicy, StartIdentity, Trigger};
+use crate::records::Stamp;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
 /// A start is near its due time for this long, which allows for a line that sleeps first. Any two
@@ -74,55 +74,22 @@ pub(in crate::schedule) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) 
 #[derive(Clone, Debug, Hash)]
 pub struct Due {
     pub(crate) every: Every,
-    /// Tells this start from the others of its key.
-    pub(crate) id: i64,
     /// When dblock was started.
     pub(crate) started: HostTime,
     /// The due time of this start, and its neighbours.
     pub(crate) at: HostTime,
     pub(in crate::schedule) previous: HostTime,
     pub(crate) next: HostTime,
-    /// Whether a person has started it.
-    pub(crate) attended: bool,
-    /// Whether it makes up for a due time that may have passed while the host was off.
-    pub(crate) catches_up: bool,
-    /// Whether the person has said so with `--trigger manual`. A terminal alone may be that of CI.
-    pub(crate) is_forced: bool,
-    /// How many runs may fail for one due time. The first run that is interrupted is not counted.
-    pub(crate) tries: Option<u16>,
-    pub(crate) at_most_once: bool,
-    /// The value of `--wait`: how long after its due time the job may still begin.
-    pub(crate) latest_start: Option<Duration>,
-    /// The value of `--grace`.
-    pub(crate) grace: Option<Duration>,
-    /// `None` unless `--prefer` puts another host before this one.
-    pub(crate) preference: Option<Preference>,
-    pub(crate) job: JobIdentity,
-    pub(crate) origin: Option<Origin>,
     /// Whether `--every` names the first of the zones that the scheduler may use.
     pub(crate) names_zone: bool,
     /// The calendar in each zone that the scheduler may use, the likeliest first.
     zone_candidates: Vec<Calendar>,
-    /// How far the host's clock is ahead of the store's, if that could select another due time,
-    /// or else 0. Like `last_due`, it is known once the start has checked in.
-    pub(in crate::schedule) skew: i64,
-    /// The due time of the last success.
-    pub(crate) last_due: Option<HostTime>,
-    /// The host of the interrupted run that this start takes over from, known after its grant.
-    pub(crate) restart_of: Option<String>,
-    /// What has become of its job, known at the end of its run.
+    pub(crate) trigger: Trigger,
+    pub(crate) policy: RunPolicy,
+    pub(crate) identity: StartIdentity,
+    pub(crate) admission: Admission,
+    /// Known at the end of the run.
     pub(crate) course: Course,
-}
-
-/// What has become of the job of a start that had the lock.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Course {
-    /// It has had a result of its own, or a person has ended it from the keyboard.
-    #[default]
-    Finished,
-    /// dblock was asked to stop, or has lost the lease.
-    Interrupted,
-    NeverBegan,
 }
 
 impl Due {
@@ -137,26 +104,19 @@ impl Due {
         let [previous, at, next] = due_times(&every, started);
         Self {
             every,
-            id: started.unix_millis(),
             started,
             at,
             previous,
             next,
-            attended: false,
-            catches_up: false,
-            is_forced: false,
-            tries: None,
-            at_most_once: false,
-            latest_start: None,
-            grace: None,
-            preference: None,
-            job: JobIdentity::default(),
-            origin: None,
             names_zone: false,
             zone_candidates: Vec::new(),
-            skew: 0,
-            last_due: None,
-            restart_of: None,
+            trigger: Trigger::Scheduler,
+            policy: RunPolicy::default(),
+            identity: StartIdentity {
+                id: started.unix_millis(),
+                ..StartIdentity::default()
+            },
+            admission: Admission::default(),
             course: Course::Finished,
         }
     }
@@ -254,6 +214,11 @@ impl Due {
         }
     }
 
+    /// Returns the short name of the start's host.
+    pub(in crate::schedule) fn host(&self) -> &str {
+        &self.identity.job.host
+    }
+
     pub(crate) fn calendar(&self) -> Option<&Calendar> {
         match &self.every {
             Every::Interval(_) => None,
@@ -298,7 +263,7 @@ impl Due {
 
     /// Returns how late a start may be.
     pub(in crate::schedule) fn grace(&self) -> Duration {
-        self.grace.unwrap_or(match self.every {
+        self.policy.grace.unwrap_or(match self.every {
             Every::Interval(length) => length / 4,
             Every::Calendar(_) => default_grace(self.period()),
         })
@@ -339,12 +304,12 @@ impl Due {
 
     /// Shortens a wait to what `--wait` allows. That counts from the due time, except for a person.
     fn within_latest_start(&self, wait: Duration) -> Duration {
-        let from = if self.is_forced {
+        let from = if self.trigger == Trigger::Forced {
             self.started
         } else {
             self.at
         };
-        match self.latest_start {
+        match self.policy.latest_start {
             Some(length) => wait.min(
                 length
                     .saturating_add(from.since(self.started))
@@ -357,17 +322,21 @@ impl Due {
     /// Returns whether `--wait` no longer allows the job to begin, after waiting for `waited`.
     pub(in crate::schedule) fn is_too_late(&self, waited: Duration) -> bool {
         let delay = (self.started + waited).since(self.at);
-        !self.is_forced && self.latest_start.is_some_and(|length| delay > length)
-    }
-
-    /// Returns whether the user has said that a second start for one due time matters.
-    pub(in crate::schedule) fn limits_starts(&self) -> bool {
-        self.tries.is_some() || self.at_most_once
+        self.trigger != Trigger::Forced
+            && self
+                .policy
+                .latest_start
+                .is_some_and(|length| delay > length)
     }
 
     /// Returns how long this start leaves the job to the preferred hosts.
     pub(crate) fn head_start_of_others(&self) -> Duration {
-        let Some(preference) = self.preference.as_ref().filter(|_| !self.attended) else {
+        let Some(preference) = self
+            .policy
+            .preference
+            .as_ref()
+            .filter(|_| !self.trigger.is_manual())
+        else {
             return Duration::ZERO;
         };
         // A start that is later than its `--wait` loses the run.
@@ -401,7 +370,7 @@ impl Due {
         let half_period = self.at.since(self.previous) / 2;
         let lead = match self.every {
             Every::Interval(_) => half_period,
-            Every::Calendar(_) => half_period.min(self.grace.unwrap_or(STAGGER)),
+            Every::Calendar(_) => half_period.min(self.policy.grace.unwrap_or(STAGGER)),
         };
         self.at - lead
     }
@@ -420,8 +389,8 @@ impl Due {
     }
 
     /// Returns the stored form of the due time.
-    pub(in crate::schedule) fn stamp(&self) -> Stamp {
-        let is_trial = self.attended && self.is_interval();
+    pub(crate) fn stamp(&self) -> Stamp {
+        let is_trial = self.trigger.is_manual() && self.is_interval();
         let until = if is_trial {
             self.latest().min(self.at + TRIAL)
         } else {
@@ -498,7 +467,7 @@ mod tests {
         assert!(hourly(75).is_on_time());
         let mut late = hourly(76);
         assert!(!late.is_on_time());
-        late.grace = Some(20 * MINUTE);
+        late.policy.grace = Some(20 * MINUTE);
         assert!(late.is_on_time());
     }
 
@@ -506,7 +475,7 @@ mod tests {
     fn a_manual_run_of_an_interval_job_counts_for_five_minutes() {
         let mut trial = interval(60);
         assert!(interval(65).matches(trial.stamp()));
-        trial.attended = true;
+        trial.trigger = Trigger::Terminal;
         assert!(interval(64).matches(trial.stamp()));
         assert!(!interval(65).matches(trial.stamp()));
     }

@@ -18,8 +18,8 @@ pub(crate) struct ScheduledJob {
     pub(crate) calendar: Option<Calendar>,
     /// The store's time of day.
     pub(crate) now: StoreTime,
-    /// The age of the run in progress, if the reader has found one.
-    pub(crate) running: Option<Duration>,
+    /// The age of the run in progress. The records alone show none: see `ScheduleState::with_holders`.
+    pub(in crate::schedule) running: Option<Duration>,
     /// How the last runs ended.
     pub(in crate::schedule) note: ScheduleNote,
     /// What happened at the last due times.

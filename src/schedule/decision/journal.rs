@@ -15,7 +15,7 @@ impl DueRecord {
     /// Returns whether this is the record of a start's due time. What a fast clock has done ahead
     /// of time does not count for a host whose clock is right.
     fn belongs_to(&self, due: &Due) -> bool {
-        let is_ahead_of_time = self.skew > 0 && due.skew == 0;
+        let is_ahead_of_time = self.skew > 0 && due.admission.skew == 0;
         due.matches(self.stamp) && !is_ahead_of_time
     }
 }
@@ -23,7 +23,7 @@ impl DueRecord {
 impl RunRecord {
     /// Returns whether a start has begun this run itself, in a call that it repeats.
     pub(super) fn is_run_of(&self, due: &Due) -> bool {
-        self.started == due.started && self.job == due.job
+        self.started == due.started && self.job == due.identity.job
     }
 }
 
@@ -41,10 +41,10 @@ impl Journal {
         let index = self.dues.len();
         self.dues.push(DueRecord {
             stamp: due.stamp(),
-            host: due.job.host.clone(),
+            host: due.host().to_owned(),
             delay: due.started.millis_after(due.at),
-            skew: due.skew,
-            manual: due.attended,
+            skew: due.admission.skew,
+            manual: due.trigger.is_manual(),
             ..DueRecord::default()
         });
         &mut self.dues[index]
@@ -90,11 +90,11 @@ impl Journal {
             due: due_time,
             started: due.started,
             token,
-            job: due.job.clone(),
-            manual: due.attended,
+            job: due.identity.job.clone(),
+            manual: due.trigger.is_manual(),
             ended: false,
         });
-        if due.skew > 0
+        if due.admission.skew > 0
             && let Some(clock) = &mut self.clock
         {
             clock.token = token;
@@ -104,7 +104,7 @@ impl Journal {
     /// Keeps a start's grace and the offset of its zone. Another host needs them to tell when the
     /// job is overdue.
     pub(in crate::schedule) fn set_grace_and_offset(&mut self, due: &Due) {
-        self.grace = due.grace.map(to_millis);
+        self.grace = due.policy.grace.map(to_millis);
         let calendar = due.calendar();
         self.offset = calendar.and_then(|calendar| calendar.nameless_offset(due.next));
     }
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn a_record_by_a_fast_clock_does_not_count_for_a_right_one() {
         let mut fast = hourly(120);
-        fast.skew = skew_of(60);
+        fast.admission.skew = skew_of(60);
         let mut journal = Journal::default();
         journal.record_or_add(&fast);
         assert!(journal.record(&fast).is_some());

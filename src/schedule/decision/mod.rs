@@ -16,6 +16,7 @@
 //! | `repeats.rs` | whether another start has begun the job, and whether that run was interrupted |
 //! | `note.rs`, `journal.rs`, `last_success.rs` | what runs record for that: ends, beginnings, and any success |
 //! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
+//! | `start.rs` | what else a start consists of: its trigger, its options, its identity, and what it learns |
 //! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
 //! | `preference.rs` | how long it lets a preferred host go first |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
@@ -32,4 +33,5 @@ pub(super) mod overdue;
 pub(super) mod preference;
 pub(super) mod repeats;
 pub(super) mod skip_reason;
+pub(super) mod start;
 mod zone;

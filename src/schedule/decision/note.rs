@@ -1,7 +1,8 @@
 //! The schedule's note: how the runs for the last due time have ended.
 
-use super::due::{Course, Due};
+use super::due::Due;
 use super::job::ScheduledJob;
+use super::start::Course;
 use crate::lock::{Ending, Entry, to_millis};
 use crate::records::ScheduleNote;
 use crate::records::journal::RunRecord;
@@ -12,7 +13,7 @@ impl ScheduledJob {
         // What a fast clock has run ahead of time does not count for a host whose clock is right.
         let wrong_clock = self.journal.clock.as_ref();
         let ran_ahead_of_time = wrong_clock.is_some_and(|clock| clock.token == self.note.token);
-        if ran_ahead_of_time && due.skew == 0 {
+        if ran_ahead_of_time && due.admission.skew == 0 {
             return false;
         }
         let noted = self.note.due;
@@ -56,7 +57,7 @@ impl ScheduledJob {
     /// Returns the note after the end of a run.
     pub(in crate::schedule) fn note_after(&self, entry: &Entry, due: &Due) -> ScheduleNote {
         let mut note = self.note_for(entry.grant.token.0, due);
-        note.attended = due.attended;
+        note.attended = due.trigger.is_manual();
         if entry.succeeded() {
             note.done = true;
             note.took = Some(to_millis(entry.held));
@@ -82,5 +83,5 @@ fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
         entry.ending,
         Ending::Exited | Ending::Signaled | Ending::Timeout
     );
-    is_fault_of_job && due.course == Course::Finished && !due.attended
+    is_fault_of_job && due.course == Course::Finished && !due.trigger.is_manual()
 }

@@ -57,10 +57,11 @@ fn is_name_of(name: &str, host: &str) -> bool {
 mod tests {
     use super::*;
     use crate::schedule::Due;
+    use crate::schedule::Trigger;
     use crate::schedule::fixtures::{hourly, start_of_line};
 
     fn seconds(mut due: Due, list: &str, host: &str) -> f64 {
-        due.preference = Preference::of(list, host);
+        due.policy.preference = Preference::of(list, host);
         due.head_start_of_others().as_secs_f64()
     }
 
@@ -81,12 +82,12 @@ mod tests {
             ["b", "c"].map(|host| seconds(minutely(), "a,b", host)),
             [7.5, 15.0]
         );
-        let (mut strict, mut hurried, mut by_hand) = (hourly(60), hourly(60), hourly(60));
-        strict.grace = Some(Duration::from_secs(4));
-        hurried.latest_start = Some(Duration::from_secs(16));
-        by_hand.attended = true;
+        let (mut strict, mut hurried, mut manual) = (hourly(60), hourly(60), hourly(60));
+        strict.policy.grace = Some(Duration::from_secs(4));
+        hurried.policy.latest_start = Some(Duration::from_secs(16));
+        manual.trigger = Trigger::Terminal;
         assert_eq!(
-            [strict, hurried, by_hand].map(|due| seconds(due, "a", "b")),
+            [strict, hurried, manual].map(|due| seconds(due, "a", "b")),
             [2.0, 6.0, 0.0]
         );
     }
@@ -94,8 +95,8 @@ mod tests {
     #[test]
     fn a_start_that_is_close_to_the_end_of_its_wait_lets_nobody_go_first() {
         let (mut short_wait, mut late_start) = (hourly(60), hourly(65));
-        short_wait.latest_start = Some(Duration::from_secs(2));
-        late_start.latest_start = Some(Duration::from_secs(305));
+        short_wait.policy.latest_start = Some(Duration::from_secs(2));
+        late_start.policy.latest_start = Some(Duration::from_secs(305));
         assert_eq!(
             [short_wait, late_start].map(|due| seconds(due, "a", "b")),
             [0.0, 0.0]

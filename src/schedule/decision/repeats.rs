@@ -12,7 +12,7 @@ impl ScheduledJob {
     pub(in crate::schedule) fn earlier_run(&self, due: &Due) -> Option<&str> {
         let mut begun = self.repeats.begun.iter().rev();
         if let Some(run) = begun.find(|run| due.is_covered_by(run.stamp, self.now)) {
-            return (run.start != due.id).then_some(&run.host);
+            return (run.start != due.identity.id).then_some(&run.host);
         }
         // A line without `--at-most-once` leaves only the journal and the note.
         if let Some(run) = self.last_run_of_others(due) {

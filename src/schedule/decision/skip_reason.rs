@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::due::{Due, Every, TRIAL};
 use super::job::ScheduledJob;
 use super::overdue::is_usual;
+use super::start::Trigger;
 use crate::lock::{Holder, Kind, State, Terms};
 
 /// The reason for skipping a job that is due.
@@ -91,8 +92,8 @@ impl ScheduledJob {
         if is_taken(rows) {
             return None;
         }
-        if due.at_most_once
-            && !due.is_forced
+        if due.policy.at_most_once
+            && due.trigger != Trigger::Forced
             && let Some(host) = self.earlier_run(due)
         {
             let host = host.to_owned();
@@ -136,7 +137,7 @@ impl ScheduledJob {
                 let age = length.saturating_sub(row.remaining).max(row.held);
                 let age_at_start = age.saturating_sub(waited);
                 // A person who tries the job out must not cancel the scheduler's next run.
-                let was_trial = is_in_note && self.note.attended && !due.attended;
+                let was_trial = is_in_note && self.note.attended && !due.trigger.is_manual();
                 let counts_for = if was_trial {
                     TRIAL.min(length / 2)
                 } else {
@@ -153,10 +154,10 @@ impl ScheduledJob {
     }
 
     fn out_of_tries(&self, due: &Due, rows: &[Holder]) -> Option<SkipReason> {
-        if due.attended {
+        if due.trigger.is_manual() {
             return None;
         }
-        let tries = due.tries?;
+        let tries = due.policy.tries?;
         let has_failed = self.note_covers(due) && !self.note.done;
         let failures = if has_failed { self.note.failures } else { 0 };
         // A run without a result was interrupted, unless it still has its lease.
@@ -216,7 +217,7 @@ mod tests {
     }
 
     fn with_tries(mut due: Due, tries: u16) -> Due {
-        due.tries = Some(tries);
+        due.policy.tries = Some(tries);
         due
     }
 
@@ -244,7 +245,7 @@ mod tests {
             key.arrive(&due).skip_reason,
             Some(SkipReason::OutOfTries(2))
         );
-        due.attended = true;
+        due.trigger = Trigger::Terminal;
         assert_eq!(key.arrive(&due).skip_reason, None);
     }
 

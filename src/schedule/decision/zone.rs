@@ -33,7 +33,7 @@ impl ScheduledJob {
             Some(false) => false,
             None if named.is_near_due_time() => named.next >= unnamed.next,
             // Only a line with a grace of its own is late on purpose.
-            None => named.grace.is_some() && named.is_on_time(),
+            None => named.policy.grace.is_some() && named.is_on_time(),
         };
         if takes_named { named } else { unnamed }
     }
@@ -51,7 +51,7 @@ impl ScheduledJob {
 
     /// Records what a start shows about its scheduler, once its zone has been chosen.
     pub(in crate::schedule) fn note_zone(&mut self, due: &Due) {
-        if !due.attended && due.is_near_due_time() && due.skew == 0 {
+        if !due.trigger.is_manual() && due.is_near_due_time() && due.admission.skew == 0 {
             self.repeats.is_cron_tz_obeyed = shown_by(due).or(self.repeats.is_cron_tz_obeyed);
         }
     }
@@ -64,7 +64,7 @@ impl ScheduledJob {
         };
         let has_same_fields = named.calendar().map(Calendar::fields) == Some(stored.fields());
         let is_chosen = named.at == due.at && named.next == due.next;
-        !due.attended
+        !due.trigger.is_manual()
             && is_chosen
             && named.is_on_time()
             && has_same_fields
@@ -120,7 +120,7 @@ mod tests {
             let every = Every::Calendar("0 2 * * *".parse().expect("a calendar"));
             let mut due = Due::starting_at(every, at(hour * 60));
             due.names_zone = true;
-            due.grace = grace;
+            due.policy.grace = grace;
             let due = due.in_one_of(&zones);
             let has_to_run = key.arrive(&due).skip_reason.is_none();
             if has_to_run {

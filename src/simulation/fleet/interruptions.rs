@@ -210,12 +210,12 @@ impl Fleet {
         };
         let calendar = "CRON_TZ=UTC 0 0 * * *".parse().expect("a calendar");
         let mut due = Due::new(Every::Calendar(calendar), due_at);
-        due.id = self.rng.i64(0..i64::from(u32::MAX));
-        due.job = JobIdentity::new(&who, "report", None);
+        due.identity.id = self.rng.i64(0..i64::from(u32::MAX));
+        due.identity.job = JobIdentity::new(&who, "report", None);
         match self.limit {
             Limit::None => {}
-            Limit::Tries(tries) => due.tries = Some(tries),
-            Limit::AtMostOnce => due.at_most_once = true,
+            Limit::Tries(tries) => due.policy.tries = Some(tries),
+            Limit::AtMostOnce => due.policy.at_most_once = true,
         }
         let due = self.check_in(is_old, due, Stage::Arriving).due;
         let grant = self.acquire(&who);

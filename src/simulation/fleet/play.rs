@@ -182,19 +182,15 @@ impl Player<'_> {
     /// Does what `dblock status --check` does.
     fn check(&mut self) {
         self.record.checks.push(self.now());
-        let mut overview = Overview {
-            now: HostTime::from_unix_millis(self.now()),
-            ..Overview::default()
-        };
+        let now = HostTime::from_unix_millis(self.now());
         let mut store = MemoryStore(&mut self.memory);
-        overview.rows = store.holders(None).expect("rows");
-        overview.schedules = store.logbooks(None).expect("schedules");
-        let run = overview.rows.iter().find(|row| row.is_running());
-        for schedule in &mut overview.schedules {
+        let rows = store.holders(None).expect("rows");
+        let mut overview = Overview::of_lock_table(rows, store.logbooks(None).expect("schedules"));
+        overview.now = now;
+        for schedule in &overview.schedules {
             if schedule.advice().suspicion().is_some() {
                 self.record.suspected.push(schedule.job.now.unix_millis());
             }
-            schedule.job.running = run.map(|row| row.held);
             if let Some(gap) = schedule.missed() {
                 let gap = (gap.first.unix_millis(), gap.last.unix_millis());
                 self.record.gaps.insert(gap);
@@ -244,11 +240,11 @@ fn wanted(start: &Start) -> Wanted {
         Err(_) => Every::Calendar(line.every.parse().expect("a calendar")),
     };
     let mut due = Due::new(every, start.at + line.clock);
-    due.grace = line.grace;
+    due.policy.grace = line.grace;
     let who = claimant(start);
-    due.job = JobIdentity::new(&who, &who.command, None);
+    due.identity.job = JobIdentity::new(&who, &who.command, None);
     let (host, command) = (&line.host, &start.command);
-    due.origin = Some(Origin::new(&host.name, &host.machine, command, None));
+    due.identity.origin = Some(Origin::new(&host.name, &host.machine, command, None));
     let wanted = Wanted {
         key: key(),
         ttl: Ttl::new(Duration::from_secs(60)).expect("a TTL"),

@@ -357,7 +357,7 @@ mod tests {
             step: NextStep::Command("dblock run".to_owned()),
             effect: Some("on web-1".to_owned()),
             follow_ups: Vec::new(),
-            is_mild: false,
+            is_warning: false,
         };
         let mut overview = Overview::default();
         overview

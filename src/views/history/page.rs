@@ -311,8 +311,8 @@ fn right_now(overview: &Overview) -> Markup {
         overview.diagnoses.len().saturating_sub(LIST_MAX) + blocks.len().saturating_sub(LIST_MAX);
     html! {
         h2 { "Right now" }
-        @if let Some(gap) = &overview.gap {
-            p { "Not shown: " (plain(gap)) }
+        @if let Some(unread) = &overview.unread {
+            p { "Not shown: " (plain(unread)) }
         } @else if overview.diagnoses.is_empty() {
             p { "No job needs attention." }
         }

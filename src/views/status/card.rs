@@ -34,7 +34,7 @@ pub(crate) fn card(
     let diagnosis = overview.diagnoses.get(key);
     let mut card = Card::new(key, diagnosis, screen);
     let is_known =
-        overview.keys().contains(key) || !overview.marks.is_empty() || overview.gap.is_some();
+        overview.keys().contains(key) || !overview.marks.is_empty() || overview.unread.is_some();
     if facts.rows.is_empty() {
         if diagnosis.is_some() {
             card.add("lock", "free");
@@ -54,8 +54,8 @@ pub(crate) fn card(
     for mark in &overview.marks {
         card.mark(mark, overview.now);
     }
-    if let Some(gap) = &overview.gap {
-        card.add("not shown", gap);
+    if let Some(unread) = &overview.unread {
+        card.add("not shown", unread);
     }
     if let Some(diagnosis) = diagnosis {
         card.steps(diagnosis);

@@ -28,8 +28,8 @@ pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) 
     };
     let mut sections = Sections::of(overview, all);
     let mut text = sections.summary(screen);
-    // Each further line of the summary, and the footer's second line if there is a gap.
-    let reserved = FRAME + text.lines().count() - 1 + usize::from(overview.gap.is_some());
+    // Each further line of the summary, and the footer's second line if something is unread.
+    let reserved = FRAME + text.lines().count() - 1 + usize::from(overview.unread.is_some());
     let mut room = terminal.height.saturating_sub(reserved);
     let height = |text: &str| -> usize {
         let wrapped_height = |line| width(line).div_ceil(terminal.width).max(1);
@@ -79,7 +79,7 @@ fn piped(overview: &Overview, all: bool) -> String {
         text += &format!("\n{}", idle_table(&former, overview, None));
     }
     text += &short_cards(overview, None);
-    text.extend(gap(overview).map(|line| line + "\n"));
+    text.extend(not_shown(overview).map(|line| line + "\n"));
     text
 }
 
@@ -109,8 +109,8 @@ fn trouble_summary(overview: &Overview) -> Option<String> {
     }
 }
 
-fn gap(overview: &Overview) -> Option<String> {
-    Some(plain(&format!("not shown: {}", overview.gap.as_ref()?)))
+fn not_shown(overview: &Overview) -> Option<String> {
+    Some(plain(&format!("not shown: {}", overview.unread.as_ref()?)))
 }
 
 /// The keys on a screen, from top to bottom.
@@ -163,7 +163,11 @@ impl<'a> Sections<'a> {
         if self.troubles.is_empty() && !overview.schedules.is_empty() {
             lines = Vec::from_iter(lines.iter().map(|line| Tone::Good.paint(line, screen)));
         }
-        lines.extend(gap(overview).iter().flat_map(|line| wrapped(line, most, 2)));
+        lines.extend(
+            not_shown(overview)
+                .iter()
+                .flat_map(|line| wrapped(line, most, 2)),
+        );
         lines.join("\n") + "\n"
     }
 

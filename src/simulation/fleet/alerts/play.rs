@@ -183,7 +183,7 @@ impl Player<'_> {
         let now = self.memory.now.day;
         let calendar = format!("CRON_TZ=UTC {}", self.plan.cron_fields());
         let mut due = Due::new(Every::Calendar(calendar.parse().expect("a calendar")), now);
-        due.grace = self
+        due.policy.grace = self
             .plan
             .grace
             .map(|minutes| Duration::from_secs(60) * minutes);
@@ -308,16 +308,10 @@ impl Player<'_> {
     }
 
     fn survey(&mut self) -> Overview {
-        let mut overview = Overview {
-            now: HostTime::from_unix_millis(self.memory.now.day),
-            rows: self.store().holders(None).expect("rows"),
-            schedules: self.store().logbooks(None).expect("schedules"),
-            ..Overview::default()
-        };
-        let run = overview.rows.iter().find(|row| row.is_running());
-        for schedule in &mut overview.schedules {
-            schedule.job.running = run.map(|row| row.held);
-        }
+        let rows = self.store().holders(None).expect("rows");
+        let schedules = self.store().logbooks(None).expect("schedules");
+        let mut overview = Overview::of_lock_table(rows, schedules);
+        overview.now = HostTime::from_unix_millis(self.memory.now.day);
         if self.plan.has_history {
             let past = Past {
                 refused_at: self.refused_at,

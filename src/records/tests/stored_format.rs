@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Due, Every};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
 use crate::records::coverage::{LongRun, Maintenance, Overrun, ReplacedLine};
@@ -22,6 +21,7 @@ use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, Story}
 use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
 use crate::records::{Repeats, Resolution};
+use crate::schedule::{Due, Every};
 use crate::system::moment::{Clock, HostTime, Moment};
 
 const NOW: Now = Now { clock: 0, day: 0 };

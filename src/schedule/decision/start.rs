@@ -1,0 +1,78 @@
+//! The parts of a [`Due`](super::due::Due), in the order in which a start learns them.
+
+use std::time::Duration;
+
+use super::preference::Preference;
+use crate::records::{JobIdentity, Origin};
+use crate::system::moment::HostTime;
+
+/// What has caused a start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Trigger {
+    #[default]
+    Scheduler,
+    /// The scheduler at boot, to make up for a due time that may have passed while the host was off.
+    Reboot,
+    /// Probably a person: the start has a terminal, but so may a CI job.
+    Terminal,
+    /// Certainly a person, who has said so with `--trigger manual`.
+    Forced,
+}
+
+impl Trigger {
+    pub(crate) fn is_manual(self) -> bool {
+        matches!(self, Self::Terminal | Self::Forced)
+    }
+}
+
+/// The options that limit when and how often a job runs for one due time.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct RunPolicy {
+    /// How many runs may fail. The first run that is interrupted is not counted.
+    pub tries: Option<u16>,
+    pub at_most_once: bool,
+    /// The value of `--wait`: how long after its due time the job may still begin.
+    pub latest_start: Option<Duration>,
+    /// The value of `--grace`.
+    pub grace: Option<Duration>,
+    /// `None` unless `--prefer` puts another host before this one.
+    pub preference: Option<Preference>,
+}
+
+impl RunPolicy {
+    /// Returns whether the user has said that a second start for one due time matters.
+    pub(in crate::schedule) fn limits_starts(&self) -> bool {
+        self.tries.is_some() || self.at_most_once
+    }
+}
+
+/// What tells a start from the others of its key.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct StartIdentity {
+    pub id: i64,
+    pub job: JobIdentity,
+    pub origin: Option<Origin>,
+}
+
+/// What a start learns from the store at its check-ins.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Admission {
+    /// How far the host's clock is ahead of the store's, if that could select another due time,
+    /// or else 0.
+    pub skew: i64,
+    /// The due time of the last success.
+    pub last_due: Option<HostTime>,
+    /// The host of the interrupted run that this start takes over from, known after its grant.
+    pub restart_of: Option<String>,
+}
+
+/// What has become of the job of a start that had the lock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Course {
+    /// The job has had a result of its own, or a person has ended it from the keyboard.
+    #[default]
+    Finished,
+    /// dblock was asked to stop, or has lost the lease.
+    Interrupted,
+    NeverBegan,
+}
