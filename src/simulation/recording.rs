@@ -37,6 +37,17 @@ pub(crate) fn record(what: &(impl Hash + Debug + ?Sized)) {
     }
 }
 
+/// Records the rows without the owner ids of records and blocks, which are random.
+pub(crate) fn record_rows(rows: &crate::lock::rules::Rows) {
+    for (slot, row) in rows.iter().filter(|_| DIRECTORY.is_some()) {
+        let mut row = row.clone();
+        if *slot >= 1000 {
+            row.grant.owner = Owner::from_store(String::new());
+        }
+        record(&row);
+    }
+}
+
 pub(super) fn record_diagnoses(overview: &Overview) {
     for it in overview.diagnoses.values().filter(|_| DIRECTORY.is_some()) {
         record(&format!(

@@ -50,7 +50,7 @@ impl Memory {
     fn apply<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now) -> T) -> Result<T> {
         let result = rule(self.keys.entry(key.clone()).or_default(), self.now);
         #[cfg(test)]
-        crate::simulation::recording::record(&self.keys);
+        crate::simulation::recording::record_rows(&self.keys[key]);
         Ok(result)
     }
 

@@ -75,7 +75,7 @@ impl Receiver {
         };
         let slots = Vec::from_iter(ledger.update([(&key(), &entry)]));
         ledger.write(&own_key, &slots, &mut self.rows, now);
-        crate::simulation::recording::record(&self.rows);
+        crate::simulation::recording::record_rows(&self.rows);
         if !events.is_empty() {
             self.messages.push(Message {
                 minute,
