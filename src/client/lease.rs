@@ -11,7 +11,7 @@ use nix::sys::eventfd::EventFd;
 use super::attempt::{Attempt, Error, refused};
 use crate::lease::REFUSAL_PATIENCE;
 use crate::lease::acquire::{Refusal, Wanted};
-use crate::lease::events::{Events, bell};
+use crate::lease::events::{Events, waker};
 use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss};
 use crate::lease::obtain::{CancelHandle, obtain_from_store};
 use crate::lease::renewer::{Renewer, Tenure};
@@ -87,7 +87,7 @@ struct Shared {
     /// Notified after each state change.
     changed: Condvar,
     /// Wakes the renewing thread.
-    bell: EventFd,
+    waker: EventFd,
 }
 
 impl Lease {
@@ -233,7 +233,7 @@ impl Shared {
     fn give_back(&self, end: End) {
         self.lock().release(end, clock::now());
         self.changed.notify_all();
-        self.bell.write(1).ok();
+        self.waker.write(1).ok();
     }
 
     /// Waits until `probe` returns a value, or until `limit`. Also wakes up at the lease's
@@ -308,7 +308,7 @@ impl LeaseThread {
         mut cancel: Option<&CancelHandle>,
     ) -> io::Result<Result<Self, Refusal>> {
         let mut events = Events::new(store)?;
-        let bell = bell()?;
+        let waker = waker()?;
         let requested_at = clock::now();
         let granted = match obtain_from_store(wanted.clone(), &mut events, &mut cancel)? {
             Ok(granted) => granted,
@@ -319,7 +319,7 @@ impl LeaseThread {
             call_limit: plan.line.call_limit(),
             machine: Mutex::new(HeldLease::begin(plan, granted.sent, clock::now())),
             changed: Condvar::new(),
-            bell,
+            waker,
         });
         let tenure = Tenure {
             claimant: wanted.claimant,
@@ -357,10 +357,10 @@ impl LeaseThread {
             if is_over {
                 return Ok(());
             }
-            let bell = &self.shared.bell;
-            let answers = self.events.await_answers(until, Some(bell.as_fd()))?;
-            // Whoever rings has changed the machine first, so the next round sees that change.
-            bell.read().ok();
+            let waker = &self.shared.waker;
+            let answers = self.events.await_answers(until, Some(waker.as_fd()))?;
+            // Whoever wakes this thread has changed the machine first, so the next round sees that change.
+            waker.read().ok();
             for answer in answers {
                 let machine = &mut self.shared.lock();
                 self.renewer

@@ -169,7 +169,7 @@ fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
     Ok(was_blocked)
 }
 
-/// Tells the job's records and the history. Neither may fail a block that stands, and the next start
+/// Updates the job's records and the history. Neither may fail a block that stands, and the next start
 /// of the job makes up for the former.
 fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session

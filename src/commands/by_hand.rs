@@ -50,14 +50,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     }
     let key = &claim.key;
     let started = clock::now();
-    let obtained = claim.acquire_with_progress(
-        claimant,
-        None,
-        settings,
-        &mut events,
-        console,
-        |_, _, _| None,
-    )?;
+    let obtained = claim.acquire_with_progress(claimant, None, settings, &mut events, console)?;
     let process_ended = keeper.as_ref().and_then(Keeper::process_ended);
     let granted = match (obtained.answer, &process_ended) {
         (Ok(granted), _) => granted,

@@ -12,7 +12,7 @@ use crate::config::{self, Settings};
 use crate::lease::acquire::{Acquisition, Refusal, WaitLimit, Wanted};
 use crate::lease::call::Call;
 use crate::lease::events::{Connect, Events, Incoming};
-use crate::lease::obtain::{AcquireObserver, Obtained, obtain_through_outages};
+use crate::lease::obtain::{AcquireObserver, Obtained, obtain_in_turns};
 use crate::lease::turns::Turns;
 use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, TimeLimit, Ttl, slot_of};
 use crate::output::{self, Console};
@@ -46,7 +46,11 @@ pub(super) struct Claim {
 pub(super) struct ScheduledStart<'a> {
     pub due: &'a Due,
     pub turns: Option<Turns>,
+    pub on_outage: OnOutage<'a>,
 }
+
+/// See [`AcquireObserver::on_outage`].
+type OnOutage<'a> = &'a mut dyn FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>;
 
 impl Claim {
     pub(super) fn new(args: &LockArgs, kind: Kind) -> Self {
@@ -122,12 +126,11 @@ impl Claim {
         settings: &Settings,
         events: &mut Events,
         console: Console,
-        on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
     ) -> io::Result<Obtained> {
         // The turn ends on return, after a start that runs nothing has disconnected.
-        let (due, mut turns) = match start {
-            Some(ScheduledStart { due, turns }) => (Some(due), turns),
-            None => (None, None),
+        let (due, mut turns, on_outage) = match start {
+            Some(start) => (Some(start.due), start.turns, Some(start.on_outage)),
+            None => (None, None, None),
         };
         let outers = config::outer_leases().unwrap_or_default();
         let mut wanted = Wanted {
@@ -157,9 +160,9 @@ impl Claim {
             is_scheduled: due.is_some(),
             attended: due.is_some_and(|due| due.trigger.is_manual()),
             probe: BlockerProbe::new(settings),
+            on_outage,
         };
-        let obtained =
-            obtain_through_outages(wanted, turns.as_mut(), events, &mut command, on_outage)?;
+        let obtained = obtain_in_turns(wanted, turns.as_mut(), events, &mut command)?;
         if let Err(refusal) = &obtained.answer {
             if let Some(skip) = self.skip_for(refusal) {
                 events.ask(Call::Skip(skip));
@@ -187,7 +190,7 @@ impl Claim {
 }
 
 /// A waiting command: it prints its progress, and signals end it.
-struct WaitingCommand<'a> {
+struct WaitingCommand<'a, 'start> {
     key: &'a Key,
     console: Console,
     /// Set after the first message.
@@ -199,9 +202,10 @@ struct WaitingCommand<'a> {
     /// Whether a person is waiting without having asked to, and needs a reason at once.
     attended: bool,
     probe: BlockerProbe<'a>,
+    on_outage: Option<OnOutage<'start>>,
 }
 
-impl AcquireObserver for WaitingCommand<'_> {
+impl AcquireObserver for WaitingCommand<'_, '_> {
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
         match incoming {
             Incoming::Signal(Sig::Tstp) => signals::stop_self(Sig::Tstp.number()),
@@ -210,6 +214,10 @@ impl AcquireObserver for WaitingCommand<'_> {
             _ => {}
         }
         None
+    }
+
+    fn on_outage(&mut self, error: &StoreError, age: Duration, events: &mut Events) -> Option<Sig> {
+        self.on_outage.as_mut()?(error, age, events)
     }
 
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {

@@ -6,7 +6,7 @@
 //! | `input.rs`, `options.rs`, `machine.rs` | what they all work with |
 //! | `declare.rs` | the declaration of the jobs |
 //! | `installer.rs`, `dialogue.rs` | the steps of `--install`, and its questions |
-//! | `survey.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
+//! | `inspection.rs`, `as_cron.rs` | its use of the store, as cron will run the lines |
 //! | `target.rs` | how it replaces a crontab |
 
 mod as_cron;
@@ -15,11 +15,11 @@ mod declare;
 mod dialogue;
 mod filter;
 mod input;
+mod inspection;
 mod install;
 mod installer;
 pub(super) mod machine;
 mod options;
-mod survey;
 mod target;
 
 use std::path::Path;

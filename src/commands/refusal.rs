@@ -39,15 +39,23 @@ pub(super) enum RefusalKind {
     /// reported the block or the run that hangs.
     Excused,
     OutOfTries {
-        /// Whether this is the start that tells cron. The others are silent there.
-        is_reported: bool,
+        /// Whether this is the start that notifies cron. The others are silent there.
+        notifies_cron: bool,
     },
     /// A run with a higher `--order` has started.
     Overtaken,
     Interrupted,
     Error,
     /// An error for which the hook has already run.
-    Reported,
+    ErrorAfterHook,
+}
+
+/// A start of a scheduled job that has not got the lock.
+pub(super) struct RefusedStart<'a> {
+    pub due: &'a Due,
+    pub remarks: &'a Remarks,
+    pub details: &'a RunDetails,
+    pub command: &'a [OsString],
 }
 
 impl From<StoreError> for Refused {
@@ -134,42 +142,24 @@ impl Refused {
         }
     }
 
-    /// Returns the refusal of a start that is served, but has a mismatch to report.
-    pub(super) fn of_dropped(
-        refusal: &Refusal,
-        claim: &Claim,
-        (due, remarks): (&Due, &Remarks),
-    ) -> Option<Self> {
-        let Refusal::Skipped(skip_reason, rows) = refusal else {
-            return None;
-        };
-        if !skip_reason.is_served() {
-            return None;
-        }
-        let reason = dropped(
-            &claim.key,
-            due,
-            skip_reason,
-            rows,
-            remarks,
-            clock::host_time(),
-        )?;
-        Some(Self {
-            kind: RefusalKind::Dropped,
-            exit: Exit::SUCCESS,
-            ..Self::busy(claim, reason, rows.first())
-        })
-    }
-
     pub(super) fn of_scheduled(
         refusal: Refusal,
         claim: &Claim,
-        (due, remarks): (&Due, &Remarks),
-        (details, command): (&RunDetails, &[OsString]),
+        start: &RefusedStart<'_>,
         session: Session,
     ) -> Self {
-        let key = &claim.key;
+        let (key, due, remarks) = (&claim.key, start.due, start.remarks);
         if let Refusal::Skipped(skip_reason, rows) = &refusal {
+            if skip_reason.is_served()
+                && let Some(mismatch) =
+                    dropped(key, due, skip_reason, rows, remarks, clock::host_time())
+            {
+                return Self {
+                    kind: RefusalKind::Dropped,
+                    exit: Exit::SUCCESS,
+                    ..Self::busy(claim, mismatch, rows.first())
+                };
+            }
             let busy = Self::busy(
                 claim,
                 output::skipped(key, due, skip_reason, rows),
@@ -182,8 +172,8 @@ impl Refused {
                 SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
                 SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
                 SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
-                    let is_reported = remarks.reports_last_try;
-                    (RefusalKind::OutOfTries { is_reported }, busy.exit)
+                    let notifies_cron = remarks.reports_last_try;
+                    (RefusalKind::OutOfTries { notifies_cron }, busy.exit)
                 }
             };
             return Self { kind, exit, ..busy };
@@ -200,7 +190,7 @@ impl Refused {
                 Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
                 None => format!("; see '{}'", on_key("status", key)),
             },
-            _ => match rerun_line(key, due, details, command) {
+            _ => match rerun_line(key, due, start.details, start.command) {
                 Some(line) => format!("; once that is fixed: {line}"),
                 None => "; once that is fixed, run its crontab line by hand".to_owned(),
             },
@@ -221,14 +211,18 @@ impl Refused {
                 _ if self.is_repeated => console.waiting(&line),
                 RefusalKind::Busy
                 | RefusalKind::Overtaken
-                | RefusalKind::OutOfTries { is_reported: true } => console.notice(&line),
+                | RefusalKind::OutOfTries {
+                    notifies_cron: true,
+                } => console.notice(&line),
                 RefusalKind::Dropped
                 | RefusalKind::Interrupted
                 | RefusalKind::Error
-                | RefusalKind::Reported => console.warn(&line),
+                | RefusalKind::ErrorAfterHook => console.warn(&line),
                 RefusalKind::Served
                 | RefusalKind::Excused
-                | RefusalKind::OutOfTries { is_reported: false } => console.waiting(&line),
+                | RefusalKind::OutOfTries {
+                    notifies_cron: false,
+                } => console.waiting(&line),
             }
         }
         self.exit

@@ -20,7 +20,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let key = required_key(&args.key)?;
     let console = session.console;
     let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
-    let untold_gap = untold_gap(&mut session, key)?;
+    let unreported_gap = unreported_gap(&mut session, key)?;
     session.ask(|store| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
@@ -59,7 +59,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     } else {
         console.info(&text);
     }
-    if let Some(gap) = untold_gap {
+    if let Some(gap) = unreported_gap {
         let times = missed_times(gap, clock::host_time());
         console.advise(&format_args!(
             "no alert will tell of its missed due times any more; most recently, it had no success {times}"
@@ -69,8 +69,8 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     Ok(Exit::SUCCESS)
 }
 
-/// Returns the last missed due times if nobody has heard of them. They go with the schedule.
-fn untold_gap(session: &mut Session, key: &Key) -> Result<Option<Missed>, Error> {
+/// Returns the last missed due times if no alert has reported them. They go with the schedule.
+fn unreported_gap(session: &mut Session, key: &Key) -> Result<Option<Missed>, Error> {
     let schedules = session.optional(|store| store.logbooks(Some(key)))?;
     Ok(schedules
         .first()

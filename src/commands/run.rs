@@ -21,7 +21,7 @@ use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
 use super::claim::ScheduledStart;
 use super::nested::enclosing_lease;
-use super::refusal::{RefusalKind, Refused};
+use super::refusal::{RefusalKind, Refused, RefusedStart};
 use super::session::Session;
 use crate::cli::RunOptions;
 use crate::config;
@@ -79,11 +79,14 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let events = &mut setup.events;
     let due = due_at_start.as_ref();
     let mut outage = OutageAlarm::new(epilogue, due, started, console);
-    let on_outage = |error: &_, length, events: &mut _| outage.observe(error, length, events);
+    let on_outage = &mut |error: &_, length, events: &mut _| outage.observe(error, length, events);
     let turns = setup.turns.take();
-    let start = due.map(|due| ScheduledStart { due, turns });
-    let obtained =
-        claim.acquire_with_progress(claimant, start, settings, events, console, on_outage)?;
+    let start = due.map(|due| ScheduledStart {
+        due,
+        turns,
+        on_outage,
+    });
+    let obtained = claim.acquire_with_progress(claimant, start, settings, events, console)?;
     let waited = clock::now() - started;
     setup.due = obtained.due;
 
@@ -101,23 +104,25 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         Err(refusal) => {
             setup.guard.dismiss();
             let due = setup.due.as_ref();
-            let is_reported = outage.has_reported(&refusal);
-            let turn = mail.and_then(|mail| mail.turn_of(&refusal, due));
-            let remarks = &obtained.remarks;
+            let has_hook_run = outage.has_run_hook_for(&refusal);
+            let role = mail.and_then(|mail| mail.role_of(&refusal, due));
             let mut refused = match due {
                 Some(due) => {
-                    Refused::of_dropped(&refusal, claim, (due, remarks)).unwrap_or_else(|| {
-                        let job = (&spec.details(Some(due)), &*spec.command);
-                        Refused::of_scheduled(refusal, claim, (due, remarks), job, session)
-                    })
+                    let start = RefusedStart {
+                        due,
+                        remarks: &obtained.remarks,
+                        details: &spec.details(Some(due)),
+                        command: &spec.command,
+                    };
+                    Refused::of_scheduled(refusal, claim, &start, session)
                 }
                 None => Refused::of(refusal, claim),
             };
-            if is_reported {
-                refused.kind = RefusalKind::Reported;
+            if has_hook_run {
+                refused.kind = RefusalKind::ErrorAfterHook;
             }
-            if let Some(turn) = turn {
-                turn.apply_to(&mut refused);
+            if let Some(role) = role {
+                role.apply_to(&mut refused);
             }
             Ok(epilogue.refuse(refused, due, waited, console, Some(&mut setup.events)))
         }

@@ -1,4 +1,4 @@
-//! A small file in which this host remembers something that the store cannot, because it is away.
+//! A small file in which this host remembers something while the store is unavailable.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;

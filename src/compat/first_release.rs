@@ -185,7 +185,7 @@ impl Surroundings for Option<&CancelHandle> {
 struct AsObserver<'a, S>(&'a mut S);
 
 impl<S: Surroundings> AcquireObserver for AsObserver<'_, S> {
-    fn bell(&self) -> Option<BorrowedFd<'_>> {
+    fn waker(&self) -> Option<BorrowedFd<'_>> {
         self.0.bell()
     }
 

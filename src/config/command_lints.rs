@@ -36,7 +36,7 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
 }
 
 /// Returns a warning about an invisible character in the key. Nobody puts one there on purpose,
-/// and a host without it would hold the same lock, so even cron is told.
+/// and a host without it would hold the same lock, so even cron is notified.
 pub(crate) fn invisible_character(invocation: &Invocation) -> Option<String> {
     invisible(claimed_key(invocation)?.as_str())
 }

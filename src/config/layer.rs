@@ -27,7 +27,7 @@ pub(super) struct Layer {
 }
 
 impl Layer {
-    /// Fills the gaps from a source with lower precedence.
+    /// Fills the unset values from a source with lower precedence.
     pub(super) fn or(mut self, weaker: Self) -> Self {
         if self.fields.get(Field::Password).is_none() {
             self.password_file = weaker.fields.get(Field::Password).and(weaker.password_file);

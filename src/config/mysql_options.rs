@@ -127,7 +127,7 @@ impl MysqlOptions {
         Ok(options)
     }
 
-    /// Fills the gaps in dblock's `own` settings. If the file in `MYSQL_HOME` changes the login,
+    /// Completes dblock's `own` settings. If the file in `MYSQL_HOME` changes the login,
     /// both logins are kept, and the likelier one is tried first.
     pub(super) fn complete(mut self, own: Layer) -> Layer {
         let Some(without_home) = self.login_without_home else {

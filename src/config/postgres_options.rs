@@ -36,7 +36,7 @@ const VARIABLES: [(&str, AnyField); 18] = [
     ("PGPASSFILE", AnyField::Extra(Extra::Passfile)),
 ];
 
-/// Fills the gaps in dblock's own settings for PostgreSQL.
+/// Completes dblock's own settings for PostgreSQL.
 pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, ConfigError> {
     reject_unsupported(&own.fields, environment)?;
     let variables = of_variables(&own.fields, environment)?;

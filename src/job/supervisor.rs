@@ -87,7 +87,7 @@ pub(crate) struct Supervisor {
     /// The signal that asked dblock to stop before the job was over.
     stopped_by: Option<Sig>,
     /// Whether a signal has asked dblock to stop, so that somebody waits for its exit.
-    is_told_to_stop: bool,
+    was_asked_to_stop: bool,
 }
 
 impl Supervisor {
@@ -106,7 +106,7 @@ impl Supervisor {
             interrupted: None,
             stop_forwarded_at: None,
             stopped_by: None,
-            is_told_to_stop: false,
+            was_asked_to_stop: false,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
@@ -261,7 +261,7 @@ impl Supervisor {
     }
 
     fn signal(&mut self, sig: Sig, now: Tick, actions: &mut Vec<Action>) {
-        self.is_told_to_stop |= sig.asks_to_stop();
+        self.was_asked_to_stop |= sig.asks_to_stop();
         match &mut self.phase {
             RunPhase::Waiting if sig.ends_by_default() => self.end(Outcome::Interrupted(sig), now),
             // Confirm the lease before the job continues.
@@ -415,7 +415,7 @@ impl Supervisor {
         self.lease.give_back(end, lost, now);
         if self.must_be_recorded(&outcome) {
             self.lease.retry_until_expiry();
-        } else if self.is_told_to_stop {
+        } else if self.was_asked_to_stop {
             self.lease.hurry();
         }
         self.phase = RunPhase::Over(outcome);

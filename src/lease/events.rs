@@ -49,7 +49,7 @@ impl Incoming {
 }
 
 /// Creates a non-blocking eventfd for wake-ups.
-pub(crate) fn bell() -> io::Result<EventFd> {
+pub(crate) fn waker() -> io::Result<EventFd> {
     let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
     Ok(EventFd::from_flags(flags)?)
 }
@@ -59,7 +59,7 @@ pub(crate) fn bell() -> io::Result<EventFd> {
 pub(crate) struct Events {
     relay: Option<Relay>,
     answers: mpsc::Receiver<Answer>,
-    bell: Arc<EventFd>,
+    waker: Arc<EventFd>,
     timer: Timer,
     /// `None` once it is closed.
     store: Option<StoreThread>,
@@ -76,18 +76,18 @@ impl Events {
 
     pub(crate) fn connecting(store: Box<dyn Store>, connects: Connect) -> io::Result<Self> {
         let (sender, answers) = mpsc::channel();
-        let bell = Arc::new(bell()?);
+        let waker = Arc::new(waker()?);
         let timer = Timer::new()?;
         let store = Some(StoreThread::start(
             store,
             connects,
             sender,
-            Arc::clone(&bell),
+            Arc::clone(&waker),
         )?);
         Ok(Self {
             relay: None,
             answers,
-            bell,
+            waker,
             timer,
             store,
         })
@@ -163,7 +163,7 @@ impl Events {
         moment: Option<Tick>,
         watched: Option<BorrowedFd<'_>>,
     ) -> io::Result<Vec<Incoming>> {
-        self.wait_or_ring(moment, watched, None)
+        self.wait_or_wake(moment, watched, None)
     }
 
     /// Like [`Events::wait`], for a caller that needs only the store's answers.
@@ -180,8 +180,8 @@ impl Events {
         Ok(answers.collect())
     }
 
-    /// Like [`Events::wait`], but also returns when `wake_socket` rings, possibly with no events.
-    pub(super) fn wait_or_ring(
+    /// Like [`Events::wait`], but also returns when `wake_socket` is woken, possibly with no events.
+    pub(super) fn wait_or_wake(
         &mut self,
         moment: Option<Tick>,
         watched: Option<BorrowedFd<'_>>,
@@ -189,7 +189,7 @@ impl Events {
     ) -> io::Result<Vec<Incoming>> {
         self.timer.set(moment)?;
         loop {
-            let mut fds = vec![self.bell.as_fd(), self.timer.as_fd()];
+            let mut fds = vec![self.waker.as_fd(), self.timer.as_fd()];
             fds.extend(wake_socket.map(AsFd::as_fd));
             fds.extend(self.relay.as_ref().map(AsFd::as_fd));
             fds.extend(watched);
@@ -205,8 +205,8 @@ impl Events {
             if readable {
                 happened.push(Incoming::Readable);
             }
-            // Reset before the channel is read, so that an answer sent in between rings again.
-            self.bell.read().ok();
+            // Reset before the channel is read, so that an answer sent in between wakes it again.
+            self.waker.read().ok();
             happened.extend(self.answers.try_iter().map(Incoming::Answer));
             if expired {
                 self.timer.set(None)?;

@@ -13,7 +13,7 @@ use crate::lease::acquire::{
     AcquireEvent, AcquireRng, Acquisition, Granted, Refusal, Step, Wanted,
 };
 use crate::lease::call::{Call, Reply};
-use crate::lease::events::{Events, Incoming, bell};
+use crate::lease::events::{Events, Incoming, waker};
 use crate::lease::turns::Turns;
 use crate::lock::Grant;
 use crate::schedule::{Due, Remarks};
@@ -51,7 +51,7 @@ impl CancelHandle {
     ///
     /// Returns an error if the system is out of file descriptors.
     pub fn new() -> io::Result<Self> {
-        Ok(Self(Arc::new(bell()?)))
+        Ok(Self(Arc::new(waker()?)))
     }
 
     /// Cancels all current and future waits that use this handle. They return within about a
@@ -80,7 +80,7 @@ impl AsFd for CancelHandle {
 /// The caller's side of an attempt to acquire a lock: cancellation and progress.
 pub(crate) trait AcquireObserver {
     /// Returns another descriptor to watch. Input on it arrives as [`Incoming::Readable`].
-    fn bell(&self) -> Option<BorrowedFd<'_>> {
+    fn waker(&self) -> Option<BorrowedFd<'_>> {
         None
     }
 
@@ -89,10 +89,16 @@ pub(crate) trait AcquireObserver {
 
     /// Receives the state of the attempt, and returns the latest time for the next call.
     fn show(&mut self, machine: &Acquisition) -> Option<Tick>;
+
+    /// Receives the error and the length of an outage before each retry. No call is in flight then,
+    /// so the observer may wait for events itself. Returning a signal ends the attempt.
+    fn on_outage(&mut self, _: &StoreError, _: Duration, _: &mut Events) -> Option<Sig> {
+        None
+    }
 }
 
 impl AcquireObserver for Option<&CancelHandle> {
-    fn bell(&self) -> Option<BorrowedFd<'_>> {
+    fn waker(&self) -> Option<BorrowedFd<'_>> {
         self.map(AsFd::as_fd)
     }
 
@@ -116,7 +122,7 @@ pub(crate) fn obtain_from_store(
     events: &mut Events,
     observer: &mut impl AcquireObserver,
 ) -> io::Result<Result<Granted, Refusal>> {
-    Ok(obtain_through_outages(wanted, None, events, observer, |_, _, _| None)?.answer)
+    Ok(obtain_in_turns(wanted, None, events, observer)?.answer)
 }
 
 /// The end of an attempt.
@@ -127,18 +133,13 @@ pub(crate) struct Obtained {
     pub remarks: Remarks,
 }
 
-/// Like [`obtain_from_store`], and calls `on_outage` with the error and the length of an outage
-/// before each retry. No call is in flight then, so it may wait for events itself. It returns any
-/// signal that it has received and that ends the attempt.
-///
-/// With `turns`, a scheduled start waits for its turn before each series of calls. It still has the
-/// last turn on return.
-pub(crate) fn obtain_through_outages(
+/// Like [`obtain_from_store`]. With `turns`, a scheduled start waits for its turn before each series
+/// of calls, and still has the last turn on return.
+pub(crate) fn obtain_in_turns(
     wanted: Wanted,
     mut turns: Option<&mut Turns>,
     events: &mut Events,
     observer: &mut impl AcquireObserver,
-    mut on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
 ) -> io::Result<Obtained> {
     let key = wanted.key.clone();
     let started = turns
@@ -182,7 +183,7 @@ pub(crate) fn obtain_through_outages(
             .and_then(|turns| turns.end_if_idle(machine.is_pausing()));
         let show_at = observer.show(&machine);
         if let Some((error, length)) = machine.outage(clock::now())
-            && let Some(sig) = on_outage(error, length, events)
+            && let Some(sig) = observer.on_outage(error, length, events)
         {
             steps = machine.handle_all(vec![AcquireEvent::Signal(sig)], clock::now());
             continue;
@@ -195,8 +196,8 @@ pub(crate) fn obtain_through_outages(
         wake_socket = machine
             .far_waiter()
             .and_then(|id| wake_socket.or_else(|| WakeSocket::new(&id.to_string()).ok()));
-        let incoming = events.wait_or_ring(until, observer.bell(), wake_socket.as_ref())?;
-        if wake_socket.as_ref().is_some_and(WakeSocket::has_rung) {
+        let incoming = events.wait_or_wake(until, observer.waker(), wake_socket.as_ref())?;
+        if wake_socket.as_ref().is_some_and(WakeSocket::was_woken) {
             machine.move_up(clock::now());
         }
         let event = |incoming| match (observer.ends(&incoming), incoming) {

@@ -33,12 +33,12 @@ pub(super) struct StoreThread {
 }
 
 impl StoreThread {
-    /// Starts the thread, which writes to `bell` after each answer.
+    /// Starts the thread, which writes to `waker` after each answer.
     pub(super) fn start(
         mut store: Box<dyn Store>,
         connects: Connect,
         sender: mpsc::Sender<Answer>,
-        bell: Arc<EventFd>,
+        waker: Arc<EventFd>,
     ) -> io::Result<Self> {
         let (calls, receiver) = mpsc::channel();
         let pending = Arc::default();
@@ -49,7 +49,7 @@ impl StoreThread {
             needs_disconnect: store.needs_disconnect(),
         };
         thread::Builder::new().name("store".into()).spawn(move || {
-            let answers = AnswerSender { sender, bell };
+            let answers = AnswerSender { sender, waker };
             if connects == Connect::AtOnce {
                 store.prepare();
             }
@@ -108,13 +108,13 @@ fn work(
 /// Sends [`Reply::Gone`] when it is dropped: after the store has disconnected, or after a panic.
 struct AnswerSender {
     sender: mpsc::Sender<Answer>,
-    bell: Arc<EventFd>,
+    waker: Arc<EventFd>,
 }
 
 impl AnswerSender {
     fn send(&self, answer: Answer) {
         self.sender.send(answer).ok();
-        self.bell.write(1).ok();
+        self.waker.write(1).ok();
     }
 }
 

@@ -85,7 +85,7 @@ impl Turns {
         let give_up = clock::now() + WAIT_MAX.min(slack);
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {
             let until = give_up.min(clock::now() + LOOK_AGAIN);
-            let happened = events.wait(Some(until), self.turnstile.bell())?;
+            let happened = events.wait(Some(until), self.turnstile.waker())?;
             if let Some(sig) = happened.iter().find_map(&mut ends) {
                 return Ok(Some(sig));
             }

@@ -24,12 +24,14 @@ pub(crate) use request::fit;
 pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Row, millis};
 #[cfg(any(feature = "net", feature = "sqlite"))]
-pub(crate) use slots::SCHEDULE_SLOTS;
+pub(crate) use slots::schedule_slots;
+#[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
+pub(crate) use slots::write_order;
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT,
-    REPEATS_SLOT, RESOLUTION_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS, VARIANTS_SLOT,
-    is_state_slot,
+    REPEATS_SLOT, RESOLUTION_SLOT, SHARED, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot,
+    retired_slots,
 };
 pub(crate) use time_limit::TimeLimit;
 

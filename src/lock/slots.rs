@@ -28,32 +28,55 @@ pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
 pub(crate) const REPEATS_SLOT: u16 = SHARED_SLOTS.start - 4;
 pub(crate) const RESOLUTION_SLOT: u16 = SHARED_SLOTS.start - 5;
 
-/// The slots of the pages of a ledger, under the key of a receiver of alerts.
+/// The slots of the pages of a ledger, under the key of a recipient of alerts.
 pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..RESOLUTION_SLOT;
 
-/// The slots of all records of a scheduled job.
-#[cfg(any(feature = "net", feature = "sqlite"))]
-pub(crate) const SCHEDULE_SLOTS: [u16; 7] = [
-    SCHEDULE_SLOT,
-    JOURNAL_SLOT,
-    ORIGINS_SLOT,
-    COVERAGE_SLOT,
-    VARIANTS_SLOT,
-    REPEATS_SLOT,
-    RESOLUTION_SLOT,
+/// A record that has a slot of its own.
+#[cfg_attr(
+    not(any(feature = "mysql", feature = "postgres", feature = "sqlite")),
+    expect(dead_code, reason = "only the SQL stores order their writes")
+)]
+struct Record {
+    slot: u16,
+    /// Whether the record is read and copied together with the schedule.
+    of_schedule: bool,
+    /// Whether `dblock retire` removes the record.
+    retired: bool,
+    /// The record's place among the writes of one change. With one order, writers cannot deadlock.
+    write: u8,
+}
+
+/// The journal is written before the schedule, because it is the row that others compete for, and a
+/// run that the schedule already has is not recorded again. The coverage is written last, because it
+/// hands its gaps over to the journal.
+#[rustfmt::skip]
+const RECORDS: [Record; 9] = [
+    Record { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
+    Record { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
+    Record { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
+    Record { slot: COVERAGE_SLOT,   of_schedule: true,  retired: true,  write: 9 },
+    Record { slot: VARIANTS_SLOT,   of_schedule: true,  retired: true,  write: 3 },
+    Record { slot: REPEATS_SLOT,    of_schedule: true,  retired: false, write: 2 },
+    Record { slot: RESOLUTION_SLOT, of_schedule: true,  retired: true,  write: 1 },
+    Record { slot: ONCE_SLOT,       of_schedule: false, retired: true,  write: 6 },
+    Record { slot: ORDER_SLOT,      of_schedule: false, retired: true,  write: 5 },
 ];
 
-/// The slots that `dblock retire` clears.
-pub(crate) const RETIRED_SLOTS: [u16; 8] = [
-    SCHEDULE_SLOT,
-    JOURNAL_SLOT,
-    ORIGINS_SLOT,
-    COVERAGE_SLOT,
-    VARIANTS_SLOT,
-    RESOLUTION_SLOT,
-    ONCE_SLOT,
-    ORDER_SLOT,
-];
+#[cfg(any(feature = "net", feature = "sqlite"))]
+pub(crate) fn schedule_slots() -> impl Iterator<Item = u16> {
+    RECORDS.iter().filter(|it| it.of_schedule).map(|it| it.slot)
+}
+
+pub(crate) fn retired_slots() -> impl Iterator<Item = u16> {
+    RECORDS.iter().filter(|it| it.retired).map(|it| it.slot)
+}
+
+/// Returns a slot's place in the order of writes. The pages of a ledger come before all records.
+#[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
+pub(crate) fn write_order(slot: u16) -> u8 {
+    let record = RECORDS.iter().find(|it| it.slot == slot);
+    record.map_or(0, |it| it.write)
+}
 
 /// The number of slots that a shared lock claims to have. No other lock can ask for it, and no
 /// version of dblock runs beside a holder with another number.
@@ -68,5 +91,5 @@ pub(crate) const INTENT_SLOT: u16 = SHARED_SLOTS.end;
 
 /// Returns whether a slot holds the state of a job or of an alert, which never becomes obsolete.
 pub(crate) fn is_state_slot(slot: u16) -> bool {
-    (SLOTS_MAX..SHARED_SLOTS.start).contains(&slot) || RETIRED_SLOTS.contains(&slot)
+    (SLOTS_MAX..SHARED_SLOTS.start).contains(&slot) || RECORDS.iter().any(|it| it.slot == slot)
 }

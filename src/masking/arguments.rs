@@ -25,8 +25,8 @@ impl Arguments {
     }
 
     /// Notes what a script has between the last word and the next.
-    pub(super) fn remember_gap(&mut self, gap: &str) {
-        self.position.pass_gap(gap);
+    pub(super) fn remember_separator(&mut self, separator: &str) {
+        self.position.pass_separator(separator);
     }
 
     /// Notes that a line may have ended before the next word, if that may be a program with password

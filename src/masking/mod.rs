@@ -217,7 +217,7 @@ fn in_script(text: &str, certainty: Certainty, mut position: Position, search: S
         let mut arguments = Arguments::new(mem::take(&mut position), search.rules);
         for word in command {
             let written = &text[word.span.clone()];
-            arguments.remember_gap(&text[read_until..word.span.start]);
+            arguments.remember_separator(&text[read_until..word.span.start]);
             let parts = in_argument(&word.value, written, &arguments, search.deeper());
             if search.is_stored {
                 arguments.allow_for_line_end(&word.value, written);

@@ -104,11 +104,11 @@ impl Position {
     }
 
     /// Notes the brackets and redirections that a script has before the next word.
-    pub(super) fn pass_gap(&mut self, gap: &str) {
-        let is_target = gap.contains(['<', '>']) && !self.is_in_file_tool();
-        if gap.trim_end().ends_with('(') {
+    pub(super) fn pass_separator(&mut self, separator: &str) {
+        let is_target = separator.contains(['<', '>']) && !self.is_in_file_tool();
+        if separator.trim_end().ends_with('(') {
             *self = Self::default();
-        } else if is_target || gap.contains(['(', ')']) {
+        } else if is_target || separator.contains(['(', ')']) {
             *self = Self::unclear();
         }
     }

@@ -47,7 +47,7 @@ impl Suggester {
             .iter()
             .map(|zone| format!("TZ={} ", shell_word(zone)));
         let zone = String::from_iter(zone);
-        let gap = if is_like_an_option(key) { '=' } else { ' ' };
+        let separator = if is_like_an_option(key) { '=' } else { ' ' };
         let key = shell_word(key.as_str());
         let words = line
             .options()
@@ -55,7 +55,7 @@ impl Suggester {
             .map(|word| format!(" {}", shell_word(&word)));
         let options = String::from_iter(words) + self.store_options;
         Some(format!(
-            "cd {directory} && {zone}dblock run --key{gap}{key}{options} -- {job}"
+            "cd {directory} && {zone}dblock run --key{separator}{key}{options} -- {job}"
         ))
     }
 }

@@ -62,7 +62,7 @@ impl StoreError {
         self.is_retryable()
     }
 
-    /// Returns whether the store is away for now. All its servers may be read-only during a failover.
+    /// Returns whether the store is unavailable for now. In a failover, all servers may be read-only.
     pub(crate) fn is_outage(&self) -> bool {
         self.is_retryable() || matches!(self, Self::ReadOnly(_))
     }

@@ -134,7 +134,7 @@ impl Fields {
         }
     }
 
-    /// Fills the gaps from a weaker source. Only one source identifies the server,
+    /// Fills the unset values from a weaker source. Only one source identifies the server,
     /// because the port of one does not belong to the host of another. `localhost` is
     /// the exception, because its socket's path often comes from another source. Likewise, a
     /// weaker source adds no authorities to those of a stronger one.

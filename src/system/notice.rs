@@ -1,4 +1,4 @@
-//! Tells a process on this host, known only by a name, that something is about to happen.
+//! Notifies a process on this host, known only by a name, that something is about to happen.
 //!
 //! It uses an abstract socket (unix(7)), as a wake socket does. But a notice is a connection, so the
 //! kernel says who has sent it, and it is there to be seen as soon as [`notify`] returns.

@@ -90,7 +90,7 @@ impl Turnstile {
 
     /// Returns a descriptor that becomes readable when one of the occupants leaves. Another one may
     /// leave first or get stuck, so a waiter also has to try again now and then.
-    pub(crate) fn bell(&self) -> Option<BorrowedFd<'_>> {
+    pub(crate) fn waker(&self) -> Option<BorrowedFd<'_>> {
         let occupant = self.occupants[self.watched?].as_ref()?;
         Some(occupant.connection.as_fd())
     }
@@ -176,7 +176,7 @@ mod tests {
         first.leave();
         drop(second);
         // A process that another test has just forked may keep the sockets open for a moment.
-        clock::await_readable(&[third.bell().expect("a bell")], Duration::from_secs(30))
+        clock::await_readable(&[third.waker().expect("a waker")], Duration::from_secs(30))
             .expect("a poll");
         assert!(third.try_enter(at(1)));
     }

@@ -1,14 +1,14 @@
 //! Wakes a process on this host that is known only by a name.
 //!
 //! A wake socket is an abstract socket (unix(7)): it needs no directory, and is gone with its
-//! process. Anybody can ring it, so a ring is a hint and proves nothing.
+//! process. Anybody can write to it, so a wake-up is a hint and proves nothing.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-/// A descriptor that is readable after a ring.
+/// A descriptor that is readable after a wake-up.
 #[derive(Debug)]
 pub(crate) struct WakeSocket(UnixDatagram);
 
@@ -19,17 +19,17 @@ impl WakeSocket {
         Ok(Self(socket))
     }
 
-    pub(crate) fn has_rung(&self) -> bool {
+    pub(crate) fn was_woken(&self) -> bool {
         self.0.recv(&mut [0]).is_ok()
     }
 
-    /// Rings up to `most` of the named wake sockets that exist on this host, in order. Never blocks.
+    /// Wakes up to `most` of the named wake sockets that exist on this host, in order. Never blocks.
     #[cfg(any(feature = "mysql", feature = "postgres"))]
-    pub(crate) fn ring(names: &[String], most: usize) -> io::Result<usize> {
+    pub(crate) fn wake(names: &[String], most: usize) -> io::Result<usize> {
         let socket = UnixDatagram::unbound()?;
         socket.set_nonblocking(true)?;
-        let ring = |name: &String| socket.send_to_addr(&[0], &address(name).ok()?).ok();
-        Ok(names.iter().filter_map(ring).take(most).count())
+        let wake = |name: &String| socket.send_to_addr(&[0], &address(name).ok()?).ok();
+        Ok(names.iter().filter_map(wake).take(most).count())
     }
 }
 

@@ -70,7 +70,7 @@ fn busy<T: std::fmt::Debug>(answer: Result<Attempt<T>, Error>) -> Vec<Holder> {
 
 /// Waits until the lease is lost, checks that every way of asking agrees, and returns the loss.
 #[track_caller]
-fn told(lease: &Lease) -> Loss {
+fn await_loss(lease: &Lease) -> Loss {
     let loss = match lease.watch().wait(wait::LIMIT) {
         Standing::Lost(loss) => loss,
         other => panic!("not told: {other:?}"),
@@ -166,7 +166,7 @@ fn deleted_row_is_reported_at_the_next_renewal(store: &TestStore) {
     let left = u64::try_from(store.left_ms("k")).expect("the lease is alive");
     let begin = Instant::now();
     store.delete("k");
-    assert_eq!(told(&lease), Loss::Taken(Vec::new()));
+    assert_eq!(await_loss(&lease), Loss::Taken(Vec::new()));
     let took = begin.elapsed();
     assert!(took < Duration::from_millis(left), "{took:?} of {left} ms");
     assert_eq!(lease.time_left(), Duration::ZERO);
@@ -177,7 +177,7 @@ fn deleted_row_is_reported_at_the_next_renewal(store: &TestStore) {
 fn a_lost_lease_changes_nothing_of_its_successors(store: &TestStore) {
     let lease = held(lock(store).ttl(2 * SECOND).acquire());
     let successor = store.steal("k");
-    let loss = told(&lease);
+    let loss = await_loss(&lease);
     assert!(loss.to_string().contains("thief-host"), "{loss}");
     assert_eq!(store.row("k"), successor);
     drop(lease);
@@ -196,7 +196,7 @@ fn force_release_is_reported(store: &TestStore) {
     let lease = held(lock(store).ttl(3 * SECOND).acquire());
     let release = ["force-release", "k", "--yes", "--reason", "a ticket"];
     let release = store.dblock().args(release).start();
-    let loss = told(&lease);
+    let loss = await_loss(&lease);
     let Loss::Revoked(revocation) = &loss else {
         panic!("{loss:?}");
     };
@@ -405,7 +405,7 @@ fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
     store.wait_for_renewal("k");
     lose(&proxy);
     let before = store.row("k");
-    let loss = told(&lease);
+    let loss = await_loss(&lease);
     let (left, own) = (store.left_ms("k"), lease.time_left());
     assert!(matches!(loss, Loss::Late(_)), "{loss:?}");
     assert!(left > 0, "the lease had expired {} ms before", -left);
@@ -459,7 +459,7 @@ fn a_lost_lease_is_kept_until_the_program_has_stopped() {
     let lease = held(client.lock("k").expect("a key").ttl(3 * SECOND).acquire());
     store.wait_for_renewal("k");
     proxy.refuse();
-    let loss = told(&lease);
+    let loss = await_loss(&lease);
     proxy.pass();
     store.wait_for_renewal("k");
     assert!(!lease.is_held(), "what is lost stays lost");
@@ -577,7 +577,7 @@ fn death_of_the_renewing_thread_is_reported() {
     let store = TestStore::embedded();
     let lock = faulty(&store, vec![Fault::Pass, Fault::Die]);
     let lease = held(lock.ttl(SECOND).acquire());
-    assert_eq!(told(&lease), Loss::Died);
+    assert_eq!(await_loss(&lease), Loss::Died);
     let ended = lease.release().expect("it is known");
     assert_eq!(ended, Ended::Lost(Loss::Died));
 }

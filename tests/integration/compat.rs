@@ -140,7 +140,7 @@ macro_rules! beside_with_every_feature {
                 state::marks_turn_the_other_version_away,
                 state::two_jobs_under_one_key_are_noticed,
                 state::a_declared_job_is_known_to_be_gone,
-                state::an_alert_is_told_once,
+                state::an_alert_is_sent_once,
                 state::a_retired_job_stays_recovered,
                 state::a_resolved_job_stays_recovered,
                 state::an_older_host_takes_over_after_a_shutdown,

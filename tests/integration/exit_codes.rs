@@ -224,8 +224,8 @@ fn likely_mistakes_are_answered_with_the_right_command() {
         refused(64, configured().args(line.split(' ')), &[advice]);
     }
     let run = configured().args(["run", "-k", "k", "--wait=5x", "true"]);
-    let told = run.run().code(64).told().to_owned();
-    assert!(!told.contains("put --"), "{told}");
+    let printed = run.run().code(64).stderr_text().to_owned();
+    assert!(!printed.contains("put --"), "{printed}");
     let alone = configured().run().code(64).stdout("");
     alone.says(&["dblock run --key", "dblock status", "dblock force-release"]);
 }

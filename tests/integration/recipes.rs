@@ -270,7 +270,7 @@ fn a_systemd_timer() {
                   systemd-analyze verify --man=no ./report.timer ./report.service";
     let call = host.call(verify).env("SYSTEMD_UNIT_PATH", "");
     let verified = call.cwd(&folder).run().code(0);
-    assert_eq!(verified.told(), "");
+    assert_eq!(verified.stderr_text(), "");
 }
 
 #[test]

@@ -16,7 +16,7 @@ on_every_store!(
     a_schedule_has_its_times_in_the_command_and_its_period_in_the_ttl,
     marks_have_the_claimant_of_their_run,
     a_shared_holder_and_a_waiting_writer_have_their_own_slots,
-    a_ledger_has_the_diagnosis_that_was_told,
+    a_ledger_has_the_diagnosis_that_was_last_sent,
 );
 
 fn host_name() -> String {
@@ -119,7 +119,7 @@ fn a_shared_holder_and_a_waiting_writer_have_their_own_slots(store: &TestStore<'
     writer.wait().code(0);
 }
 
-fn a_ledger_has_the_diagnosis_that_was_told(store: &TestStore<'_>) {
+fn a_ledger_has_the_diagnosis_that_was_last_sent(store: &TestStore<'_>) {
     let alert = || store.dblock().arg("alert").run().code(0);
     fail(store);
     alert();
@@ -148,7 +148,7 @@ fn a_retirement_is_a_released_run_in_the_history() {
     assert_eq!(last, [["run", "released", "retired"]]);
 }
 
-/// A ledger compares these texts, so hosts with another wording would tell the same trouble in
+/// A ledger compares these texts, so hosts with another wording would send the same trouble in
 /// turns. Only the metrics list all of them.
 #[test]
 fn diagnoses_keep_their_texts() {
@@ -168,9 +168,9 @@ fn diagnoses_keep_their_texts() {
     }
 }
 
-/// Under another key, a receiver would be told everything once more.
+/// Under another key, a recipient would get every notification once more.
 #[test]
-fn receivers_keep_the_keys_of_their_ledgers() {
+fn recipients_keep_the_keys_of_their_ledgers() {
     let ledger_of = |line: &str| {
         let store = TestStore::embedded();
         fail(&store);

@@ -5,7 +5,7 @@
 //! ends without a grant.
 //!
 //! A missing row does not show whether it was released or taken away, and not every store has a
-//! history. So `release` tells the keeper directly, before it touches the row.
+//! history. So `release` notifies the keeper directly, before it touches the row.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::AsFd as _;

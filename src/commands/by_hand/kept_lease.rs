@@ -1,4 +1,4 @@
-//! The keeper's work: it renews a lease while a process lives, and tells that process of a loss.
+//! The keeper's work: it renews a lease while a process lives, and notifies that process of a loss.
 
 use std::ffi::OsStr;
 use std::io;
@@ -40,7 +40,7 @@ pub(super) struct KeptLease<'a> {
     release_notices: NoticeListener,
     /// Readable once the lease is released by hand, or the process has ended.
     wake_ups: Epoll,
-    /// Whether the process has been told of a loss.
+    /// Whether the process has been notified of a loss.
     has_reported_loss: bool,
     hook: Option<RunningHook>,
 }
@@ -97,7 +97,7 @@ impl<'a> KeptLease<'a> {
     fn keep(&mut self) -> io::Result<()> {
         loop {
             let now = clock::now();
-            // This comes after the store's answers, because a release tells the keeper before it
+            // This comes after the store's answers, because a release notifies the keeper before it
             // removes the row.
             if !self.lease.is_given_back() && self.release_notices.take_notice() {
                 if self.has_reported_loss

@@ -1,4 +1,4 @@
-//! Tells the store which jobs a crontab has, and says how they relate to those that it knows.
+//! Declares the jobs of a crontab to the store, and says how they relate to those that it knows.
 
 use anyhow::Error;
 use jiff::tz::TimeZone;

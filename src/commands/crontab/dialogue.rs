@@ -47,7 +47,7 @@ impl Dialogue {
     }
 
     /// Begins a new subject.
-    pub(super) fn gap(self) {
+    pub(super) fn blank_line(self) {
         if self.is_on_screen() {
             output::explain("\n");
         }
@@ -62,7 +62,7 @@ impl Dialogue {
     /// Shows a heading, and the clauses below it.
     fn show(self, heading: &str, clauses: &[String]) {
         if self.is_on_screen() {
-            self.gap();
+            self.blank_line();
             output::paragraph(heading, 0);
             if !clauses.is_empty() {
                 let sentences = Vec::from_iter(clauses.iter().map(|clause| sentence(clause)));
@@ -147,7 +147,7 @@ impl Dialogue {
 
     /// Says what dblock cannot know about a job, before the user decides.
     pub(super) fn introduce(self) {
-        self.gap();
+        self.blank_line();
         self.say("a converted job may run on another host each time");
         self.say(
             "so skip a job that backs up or cleans this host's own files: it has to run on every host, \
@@ -158,7 +158,7 @@ impl Dialogue {
 
     /// Returns whether all jobs shall prefer a host.
     pub(super) fn wants_to_prefer(self, host: &str) -> Result<bool, Error> {
-        self.gap();
+        self.blank_line();
         self.say(
             "all jobs can stay on one host while that is up, as they did under cron; the other hosts need \
              the same line for that",
@@ -169,7 +169,7 @@ impl Dialogue {
     /// Returns whether the jobs that are due hourly or less often shall get a long TTL.
     pub(super) fn wants_long_ttl(self) -> Result<bool, Error> {
         let ttl = duration_word(LONG_TTL);
-        self.gap();
+        self.blank_line();
         self.say(&format!(
             "with the default --ttl, a restart of the database kills a running job; --ttl {ttl} outlasts that, \
              but the next host then takes over from a dead one after up to {ttl}"
@@ -180,7 +180,7 @@ impl Dialogue {
 
     /// Returns whether the crontab shall get a line for `dblock alert`.
     pub(super) fn wants_alerts(self, can_send_mail: bool) -> Result<bool, Error> {
-        self.gap();
+        self.blank_line();
         self.say("with a line for 'dblock alert', cron mails you when a job fails or is missed");
         if !can_send_mail {
             self.say(
@@ -193,7 +193,7 @@ impl Dialogue {
 
     /// Says why the crontab gets no line for `dblock alert`.
     pub(super) fn explain_empty_mailto(self) {
-        self.gap();
+        self.blank_line();
         self.say("MAILTO is empty, so cron mails nothing, and a line for 'dblock alert' would reach nobody");
         self.say(
             "to hear when a job fails or is missed, add the line '*/5 * * * * dblock alert' with \
@@ -203,7 +203,7 @@ impl Dialogue {
 
     /// Shows a warning, and the entry that it introduces. That is not wrapped, so that it can be copied.
     pub(super) fn advise(self, warning: &str, entry: Option<&str>) {
-        self.gap();
+        self.blank_line();
         match entry {
             None => self.say(warning),
             Some(entry) if self.is_on_screen() => {
@@ -224,7 +224,7 @@ impl Dialogue {
 
     /// Returns whether the next host shall run a job that has failed.
     pub(super) fn wants_reruns(self) -> Result<bool, Error> {
-        self.gap();
+        self.blank_line();
         if !self.asks {
             self.say("a job that fails is not run again before its next time (--tries 1)");
             self.say(INTERRUPTIONS);
@@ -244,7 +244,7 @@ impl Dialogue {
     /// Fails unless the user wants the crontab to be replaced.
     pub(super) fn confirm(self) -> Result<(), Error> {
         if self.asks {
-            self.gap();
+            self.blank_line();
         }
         let is_confirmed =
             self.choose("Install the new crontab?", [("yes", true), ("no", false)])?;

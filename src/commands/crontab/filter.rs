@@ -102,7 +102,7 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
         Ok(file) => return Ok(Box::new(file)),
         Err(error) => error,
     };
-    // The name may be a slip within the pipe, such as `undo` without its dashes.
+    // The name may be a mistake within the pipe, such as `undo` without its dashes.
     pass_standard_input();
     Err(ConfigError::Config(format!(
         "cannot read {}: {error}",

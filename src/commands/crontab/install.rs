@@ -12,9 +12,9 @@ use anyhow::{Context as _, Error};
 use super::declare;
 use super::dialogue::Dialogue;
 use super::input::Input;
+use super::inspection::Stores;
 use super::installer::Installer;
 use super::machine::Machine;
-use super::survey::Stores;
 use super::target::{Target, back_up, keep_copy_of_own};
 use crate::cli::CrontabArgs;
 use crate::commands::destination::screen;
@@ -156,7 +156,7 @@ fn install_at(
         }
         *outcome = Some(replace(target, &name, &old, &input.encode(&plan.text)?)?);
     }
-    installer.dialogue.gap();
+    installer.dialogue.blank_line();
     if !args.undo {
         let count = installer.declare(&plan);
         let count = count.context("its jobs are not declared; run this again")?;

@@ -1,5 +1,6 @@
 //! The steps by which `--install` gets from the old crontab to the new one.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Error;
@@ -7,9 +8,9 @@ use anyhow::Error;
 use super::declare;
 use super::dialogue::Dialogue;
 use super::input::Input;
+use super::inspection::{Inspection, Stores};
 use super::machine::{self, Machine};
 use super::options::{options, program};
-use super::survey::{Stores, Survey};
 use crate::cli::CrontabArgs;
 use crate::config::ConfigError;
 use crate::crontab::{
@@ -23,6 +24,9 @@ use crate::schedule::Every;
 
 /// The shortest period for which a long TTL is proposed.
 const HOUR: Duration = Duration::from_secs(3600);
+
+/// The stored answer of a user who wants no preferred host.
+const DECLINED: &str = "";
 
 pub(super) struct Installer<'a> {
     pub args: &'a CrontabArgs,
@@ -44,6 +48,12 @@ pub(super) struct Plan {
     /// What the other hosts have to know of the answers.
     pub answers: Option<Conversion>,
     pub is_confirmed: bool,
+}
+
+/// The converted crontab for the answers so far, and what the stores show about its jobs.
+struct Candidate {
+    draft: Draft,
+    inspection: Rc<Inspection>,
 }
 
 /// The answers of one pass through the questions.
@@ -73,8 +83,8 @@ impl Replies<'_> {
 impl Installer<'_> {
     pub(super) fn wrap_jobs(&self) -> Result<Plan, Error> {
         // A misspelt comment, for one, was probably meant to keep a job from being converted.
-        if let Some(slip) = self.table.slips.first() {
-            return Err(self.input.invalid(slip).into());
+        if let Some(warning) = self.table.warnings.first() {
+            return Err(self.input.invalid(warning).into());
         }
         let program = program()?;
         let options = options(self.args, &program, Mode::Install { reruns: false })?;
@@ -82,23 +92,17 @@ impl Installer<'_> {
         let proposals = proposals.map_err(|note| self.input.invalid(&note))?;
 
         // Nobody should answer questions for a crontab that cannot be installed.
-        let proposed = self.draft(&Answers::from_proposals(&proposals), &options)?;
-        let survey = self.survey(&proposed)?;
-        for store in &survey.stores {
+        let proposed = self.candidate(&Answers::from_proposals(&proposals), &options, None)?;
+        for store in &proposed.inspection.stores {
             self.dialogue.say(store);
         }
-        if let Some(earlier) = self.conversion_to_adopt(&survey) {
+        if let Some(earlier) = self.conversion_to_adopt(&proposed.inspection) {
             let host = &earlier.host;
             self.dialogue.say(&format!(
                 "this crontab has been converted on {host}, so dblock proposes the same"
             ));
-            let plan = self.plan(
-                proposals.clone(),
-                options,
-                (&proposed, &survey),
-                Some(earlier),
-            )?;
-            self.dialogue.gap();
+            let plan = self.plan(proposals.clone(), options, &proposed, Some(earlier))?;
+            self.dialogue.blank_line();
             if self.dialogue.choose(
                 &format!("Install it as on {host}?"),
                 [("yes", true), ("no", false)],
@@ -112,15 +116,15 @@ impl Installer<'_> {
         if proposals.iter().any(|proposal| proposal.is_new) {
             self.dialogue.introduce();
         }
-        self.plan(proposals, options, (&proposed, &survey), None)
+        self.plan(proposals, options, &proposed, None)
     }
 
     /// Returns the latest answers that another host has for exactly these jobs. For any others, an answer
     /// such as "rerun failed jobs" might be wrong.
-    fn conversion_to_adopt<'s>(&self, survey: &'s Survey) -> Option<&'s Conversion> {
+    fn conversion_to_adopt<'s>(&self, inspection: &'s Inspection) -> Option<&'s Conversion> {
         let jobs = Some(self.table.checksum_of_jobs());
         let fits = |it: &&Conversion| it.before == jobs && it.host != self.machine.name();
-        let fitting = survey.conversions.values().filter(fits);
+        let fitting = inspection.conversions.values().filter(fits);
         fitting
             .max_by_key(|it| it.at)
             .filter(|_| self.dialogue.asks)
@@ -131,7 +135,7 @@ impl Installer<'_> {
         &self,
         replies: Replies<'_>,
         text: &str,
-        survey: &Survey,
+        inspection: &Inspection,
     ) -> Result<Option<Conversion>, Error> {
         let host = self.machine.name().to_owned();
         let after = self.read(text)?.checksum_of_jobs();
@@ -147,7 +151,7 @@ impl Installer<'_> {
                 ..replies.given
             }));
         }
-        let is_outdated = survey
+        let is_outdated = inspection
             .conversions
             .get(&host)
             .is_some_and(|it| it.after != after);
@@ -158,12 +162,12 @@ impl Installer<'_> {
         }))
     }
 
-    /// Goes through the questions, and shows the result. `survey` is that of the `proposed` crontab.
+    /// Goes through the questions, and shows the result.
     fn plan(
         &self,
         mut proposals: Vec<Proposal>,
         mut options: ConvertOptions<'_>,
-        (proposed, survey): (&Draft, &Survey),
+        proposed: &Candidate,
         adopted: Option<&Conversion>,
     ) -> Result<Plan, Error> {
         let mut replies = Replies {
@@ -171,21 +175,8 @@ impl Installer<'_> {
             given: Conversion::default(),
         };
         self.place_jobs(&mut proposals, &mut replies)?;
-        let mut answers = Answers::from_proposals(&proposals);
-        let placed = self.draft(&answers, &options)?;
-        let resurveyed = (placed.text != proposed.text)
-            .then(|| self.survey(&placed))
-            .transpose()?;
-        let survey = resurveyed.as_ref().unwrap_or(survey);
-        self.with_jobs(&placed.text, |jobs| {
-            self.settle_conflicts(survey, jobs, &placed, &proposals, &mut answers)
-        })?;
-        let settled = self.draft(&answers, &options)?;
-        // A key that has been replaced may have lost its last line.
-        let resurveyed = (settled.text != placed.text)
-            .then(|| self.survey(&settled))
-            .transpose()?;
-        let survey = resurveyed.as_ref().unwrap_or(survey);
+        let (answers, settled) = self.settle_keys(&proposals, &options, proposed)?;
+        let inspection = &settled.inspection;
 
         let gets_lock =
             |proposal: &&Proposal| proposal.is_new && proposal.placement == Placement::OneHost;
@@ -199,18 +190,16 @@ impl Installer<'_> {
             let reruns = replies.get(|it| &mut it.reruns, || self.dialogue.wants_reruns())?;
             options.mode = Mode::Install { reruns };
         }
-        let long_ttl_lines = &self.long_ttl_lines(&settled, &new_lines, survey, &mut replies)?;
-        let draft = self.draft(
-            &answers,
-            &ConvertOptions {
-                long_ttl_lines,
-                ..options
-            },
-        )?;
+        let long_ttl_lines = &self.long_ttl_lines(&settled, &new_lines, &mut replies)?;
+        let options = ConvertOptions {
+            long_ttl_lines,
+            ..options
+        };
+        let draft = self.draft(&answers, &options)?;
         let converted = self.read(&draft.text)?;
         let additions = if self.dialogue.asks && !new_lines.is_empty() {
-            let earlier = self.related_conversion(survey, &proposals);
-            self.offer_additions(&converted, survey, &earlier, &mut replies)?
+            let earlier = self.related_conversion(inspection, &proposals);
+            self.offer_additions(&converted, inspection, &earlier, &mut replies)?
         } else {
             Vec::new()
         };
@@ -223,11 +212,11 @@ impl Installer<'_> {
         }
         self.warn_of_mistakes(&draft)?;
         let text = converted.with(&additions);
-        let mut remarks = Vec::from_iter(survey.remarks.iter().cloned());
+        let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
         let undeclarable = crontab::undeclarable(&self.read(&text)?);
         remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
         Ok(Plan {
-            answers: self.record(replies, &text, survey)?,
+            answers: self.record(replies, &text, inspection)?,
             text,
             remarks,
             is_confirmed: false,
@@ -274,12 +263,11 @@ impl Installer<'_> {
         Ok(())
     }
 
-    /// Returns the lines of the `draft` that get a long TTL. `new_lines` are numbered as in the old crontab.
+    /// Returns the lines of the draft that get a long TTL. `new_lines` are numbered as in the old crontab.
     fn long_ttl_lines(
         &self,
-        draft: &Draft,
+        Candidate { draft, inspection }: &Candidate,
         new_lines: &[usize],
-        survey: &Survey,
         replies: &mut Replies<'_>,
     ) -> Result<Vec<usize>, Error> {
         let qualifies = |job: &&ExpectedJob<'_>| {
@@ -295,7 +283,10 @@ impl Installer<'_> {
             return Ok(Vec::new());
         }
         let lines = self.with_jobs(&draft.text, |jobs| {
-            let jobs = survey.may_get_long_ttl.iter().map(|index| &jobs[*index]);
+            let jobs = inspection
+                .may_get_long_ttl
+                .iter()
+                .map(|index| &jobs[*index]);
             Ok(Vec::from_iter(
                 jobs.filter(qualifies).flat_map(|job| job.lines.clone()),
             ))
@@ -306,14 +297,14 @@ impl Installer<'_> {
     }
 
     /// Returns the earlier conversion on this host, or else the latest one that has a job in common with it.
-    fn related_conversion(&self, survey: &Survey, proposals: &[Proposal]) -> Conversion {
-        let own = survey.conversions.get(self.machine.name());
+    fn related_conversion(&self, inspection: &Inspection, proposals: &[Proposal]) -> Conversion {
+        let own = inspection.conversions.get(self.machine.name());
         let shares_job = |other: &&Conversion| {
             proposals
                 .iter()
                 .any(|job| other.one_host.contains(&job.checksum))
         };
-        let others = survey.conversions.values().filter(shares_job);
+        let others = inspection.conversions.values().filter(shares_job);
         let related = own
             .filter(|_| self.table.has_locked_job())
             .or(others.max_by_key(|it| it.at));
@@ -325,27 +316,26 @@ impl Installer<'_> {
     fn offer_additions(
         &self,
         converted: &Table<'_>,
-        survey: &Survey,
+        inspection: &Inspection,
         earlier: &Conversion,
         replies: &mut Replies<'_>,
     ) -> Result<Vec<Addition>, Error> {
         let mut additions = Vec::new();
         let own_name = self.machine.name();
         let is_further_job = self.table.has_locked_job();
-        let has_declined = is_further_job && earlier.prefer.as_deref() == Some("");
-        if !has_declined && !survey.has_preference && converted.line_to_prefer(own_name).is_some() {
-            let named = earlier.prefer.as_deref().filter(|host| !host.is_empty());
+        let has_declined = is_further_job && earlier.prefer.as_deref() == Some(DECLINED);
+        if !has_declined
+            && !inspection.has_preference
+            && converted.line_to_prefer(own_name).is_some()
+        {
+            let named = earlier.prefer.as_deref().filter(|host| *host != DECLINED);
             let host = named.unwrap_or(own_name);
             let ask = || {
-                Ok(if self.dialogue.wants_to_prefer(host)? {
-                    host
-                } else {
-                    ""
-                }
-                .to_owned())
+                let is_wanted = self.dialogue.wants_to_prefer(host)?;
+                Ok(if is_wanted { host } else { DECLINED }.to_owned())
             };
             let host = replies.get(|it| &mut it.prefer, ask)?;
-            additions.extend(converted.line_to_prefer(&host).filter(|_| !host.is_empty()));
+            additions.extend(converted.line_to_prefer(&host).filter(|_| host != DECLINED));
         }
         let has_declined_alerts = is_further_job && earlier.alert == Some(false);
         match converted.line_to_alert().filter(|_| !has_declined_alerts) {
@@ -361,26 +351,33 @@ impl Installer<'_> {
         Ok(additions)
     }
 
-    fn settle_conflicts(
+    /// Asks about the keys that are in doubt. Returns the answers, and the crontab that has them.
+    fn settle_keys(
         &self,
-        survey: &Survey,
-        jobs: &[ExpectedJob<'_>],
-        draft: &Draft,
         proposals: &[Proposal],
-        answers: &mut Answers,
-    ) -> Result<(), Error> {
-        for (index, key_doubt) in &survey.key_doubts {
-            let job = &jobs[*index];
-            let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
-            let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
-            let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
-            if let Some(key) = self.settle(key_doubt, job, &of_job)? {
-                for line in lines {
-                    answers.set_key(line, &key);
+        options: &ConvertOptions<'_>,
+        proposed: &Candidate,
+    ) -> Result<(Answers, Candidate), Error> {
+        let mut answers = Answers::from_proposals(proposals);
+        let placed = self.candidate(&answers, options, Some(proposed))?;
+        let Candidate { draft, inspection } = &placed;
+        self.with_jobs(&draft.text, |jobs| {
+            for (index, key_doubt) in &inspection.key_doubts {
+                let job = &jobs[*index];
+                let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
+                let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
+                let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
+                if let Some(key) = self.settle(key_doubt, job, &of_job)? {
+                    for line in lines {
+                        answers.set_key(line, &key);
+                    }
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })?;
+        // A key that has been replaced may have lost its last line.
+        let settled = self.candidate(&answers, options, Some(&placed))?;
+        Ok((answers, settled))
     }
 
     /// Returns the key that the comments of a job are to name, if there is an answer to record.
@@ -449,7 +446,7 @@ impl Installer<'_> {
             }));
         }
         if !notes.is_empty() {
-            self.dialogue.gap();
+            self.dialogue.blank_line();
         }
         for note in &notes {
             self.dialogue
@@ -485,8 +482,19 @@ impl Installer<'_> {
         })
     }
 
-    fn survey(&self, draft: &Draft) -> Result<Survey, Error> {
-        self.with_jobs(&draft.text, |jobs| self.stores.survey(jobs))
+    /// Converts the crontab, and asks the stores about it unless the `earlier` text is the same.
+    fn candidate(
+        &self,
+        answers: &Answers,
+        options: &ConvertOptions<'_>,
+        earlier: Option<&Candidate>,
+    ) -> Result<Candidate, Error> {
+        let draft = self.draft(answers, options)?;
+        let inspection = match earlier {
+            Some(earlier) if earlier.draft.text == draft.text => Rc::clone(&earlier.inspection),
+            _ => Rc::new(self.with_jobs(&draft.text, |jobs| self.stores.inspect(jobs))?),
+        };
+        Ok(Candidate { draft, inspection })
     }
 
     fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {

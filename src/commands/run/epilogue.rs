@@ -41,6 +41,13 @@ pub(super) enum Hook {
     Success,
 }
 
+/// What a hook gets in its environment.
+pub(super) struct HookCall<'a> {
+    pub outcome: &'a str,
+    pub reason: Option<&'a str>,
+    pub variables: Vec<(&'static str, String)>,
+}
+
 impl Epilogue {
     /// Ends a run that did not get its lock: message, report, hook.
     pub(super) fn refuse(
@@ -59,7 +66,7 @@ impl Epilogue {
             RefusalKind::Overtaken => ("overtaken", None),
             RefusalKind::Interrupted => ("interrupted", None),
             RefusalKind::Error => ("error", Some(Hook::Failure)),
-            RefusalKind::Reported => ("error", None),
+            RefusalKind::ErrorAfterHook => ("error", None),
         };
         let holder = refused.holder.as_deref();
         let report = RunReport {
@@ -95,13 +102,13 @@ impl Epilogue {
                 ("DBLOCK_HOLDER_HELD_MS", to_millis(row.held).to_string()),
             ]);
         }
-        self.run_hook(
-            hook,
-            (outcome, report.reason.as_deref()),
+        let reason = report.reason.as_deref();
+        let call = HookCall {
+            outcome,
+            reason,
             variables,
-            console,
-            events,
-        );
+        };
+        self.run_hook(hook, call, console, events);
         exit
     }
 
@@ -126,8 +133,7 @@ impl Epilogue {
     pub(super) fn run_hook(
         &self,
         hook: Hook,
-        (outcome, reason): (&str, Option<&str>),
-        mut variables: Vec<(&'static str, String)>,
+        call: HookCall<'_>,
         console: Console,
         events: Option<&mut Events>,
     ) -> Option<Sig> {
@@ -138,10 +144,11 @@ impl Epilogue {
             Hook::Success => ("--on-success", &self.on_success),
         };
         let command = command.as_ref()?;
+        let mut variables = call.variables;
         variables.extend([
             ("DBLOCK_KEY", self.key.to_string()),
-            ("DBLOCK_OUTCOME", outcome.to_owned()),
-            ("DBLOCK_REASON", reason.unwrap_or_default().to_owned()),
+            ("DBLOCK_OUTCOME", call.outcome.to_owned()),
+            ("DBLOCK_REASON", call.reason.unwrap_or_default().to_owned()),
         ]);
         let error = RunningHook::start(command, self.hidden, &variables)
             .and_then(|hook| await_hook(hook, events))

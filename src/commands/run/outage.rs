@@ -1,9 +1,9 @@
-//! The `--on-failure` hook of a scheduled job whose store is away. The job may wait for hours,
+//! The `--on-failure` hook of a scheduled job whose store is unavailable. The job may wait for hours,
 //! and whoever relies on the hook must not.
 
 use std::time::Duration;
 
-use super::epilogue::{Epilogue, Hook};
+use super::epilogue::{Epilogue, Hook, HookCall};
 use crate::commands::session::TOLERATED_OUTAGE;
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
@@ -55,17 +55,17 @@ impl<'a> OutageAlarm<'a> {
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
         variables.extend(DueTimes::of(Some(due)).variables());
         let reason = output::not_run_yet(&self.epilogue.key, due, error);
-        self.epilogue.run_hook(
-            Hook::Failure,
-            ("error", Some(&reason)),
+        let call = HookCall {
+            outcome: "error",
+            reason: Some(&reason),
             variables,
-            self.console,
-            Some(events),
-        )
+        };
+        self.epilogue
+            .run_hook(Hook::Failure, call, self.console, Some(events))
     }
 
     /// Returns whether the hook has already run for what became this refusal.
-    pub(super) fn has_reported(&self, refusal: &Refusal) -> bool {
+    pub(super) fn has_run_hook_for(&self, refusal: &Refusal) -> bool {
         self.is_raised && matches!(refusal, Refusal::Failed(_))
     }
 }

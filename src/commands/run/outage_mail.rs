@@ -18,7 +18,7 @@ impl OutageMail {
     }
 
     /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.
-    pub(super) fn turn_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailTurn> {
+    pub(super) fn role_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailRole> {
         let due = due?;
         if !matches!(refusal, Refusal::Failed(error) if error.is_outage()) {
             self.reset();
@@ -28,10 +28,10 @@ impl OutageMail {
             .0
             .read(|text| text.parse().ok().map(HostTime::from_unix_millis));
         if last.is_some_and(|started| !due.is_a_day_after(started)) {
-            return Some(MailTurn::StaysSilent);
+            return Some(MailRole::StaysSilent);
         }
         let is_noted = self.0.write(&due.started.unix_millis().to_string());
-        is_noted.then_some(MailTurn::Reports)
+        is_noted.then_some(MailRole::Reports)
     }
 
     /// Notes that the store has answered, so that the next outage is reported at once.
@@ -41,12 +41,12 @@ impl OutageMail {
 }
 
 /// Whether a start is the one to report an outage.
-pub(super) enum MailTurn {
+pub(super) enum MailRole {
     Reports,
     StaysSilent,
 }
 
-impl MailTurn {
+impl MailRole {
     pub(super) fn apply_to(self, refused: &mut Refused) {
         match self {
             Self::Reports => refused.add_remark("while that lasts, this host says so once a day"),

@@ -8,7 +8,7 @@ use anyhow::Error;
 use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
-use super::epilogue::Hook;
+use super::epilogue::{Hook, HookCall};
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
@@ -155,7 +155,12 @@ impl<'a> Runner<'a> {
             variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
             variables.extend(due.variables());
             let outcome = verdict.ending.as_str();
-            epilogue.run_hook(hook, (outcome, reason), variables, console, Some(events));
+            let call = HookCall {
+                outcome,
+                reason,
+                variables,
+            };
+            epilogue.run_hook(hook, call, console, Some(events));
         };
         if !verdict.succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
             if let (Outcome::Ended(ended), None) = (&outcome, &verdict.reason) {

@@ -36,7 +36,7 @@ impl Setup {
         spec: &RunSpec,
         settings: &Settings,
         mut console: Console,
-        (guard, capture): (Guard, Option<Capture>),
+        helpers: Helpers,
         outers: Vec<Outer>,
     ) -> Result<Self, Error> {
         // A nested run keeps the enclosing job's lease waiting, so it takes no turns.
@@ -63,8 +63,8 @@ impl Setup {
             outers,
             lease_file: host::lease_file()?,
             events,
-            guard,
-            capture,
+            guard: helpers.guard,
+            capture: helpers.capture,
             terminal: Terminal::open(),
         };
         // With a terminal, this depends on the foreground when the job starts: `Runner::align_job`.
@@ -77,9 +77,15 @@ impl Setup {
     }
 }
 
+/// The processes that are forked before any thread is started.
+pub(super) struct Helpers {
+    guard: Guard,
+    capture: Option<Capture>,
+}
+
 /// Starts the guard process, if this host can run a job, and the
 /// process for the job's output if an option needs it.
-pub(super) fn fork_helpers(spec: &RunSpec) -> Result<(Guard, Option<Capture>), Error> {
+pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
     host::check_for_a_job()?;
     let (capture, pipes) = (spec.keep_output || spec.output_on_failure)
         .then(|| Capture::fork(spec.output_on_failure))
@@ -94,5 +100,6 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<(Guard, Option<Capture>), E
         }
         job
     });
-    Ok((guard.context("cannot start the guard process")?, capture))
+    let guard = guard.context("cannot start the guard process")?;
+    Ok(Helpers { guard, capture })
 }

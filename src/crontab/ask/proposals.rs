@@ -160,7 +160,8 @@ fn checksum(job: &JobLine<'_>) -> u32 {
 /// lock it would run on every host.
 fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
     let mut proposal = settled(job, Placement::OneHost, "it is already converted");
-    if let Some(doubt @ (Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest)) = review.doubt
+    if let Some(doubt @ (Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest)) =
+        review.doubt
         && let Some(key) = locked.value("key")
         && looks_generated(key)
         && job.marker.is_none()

@@ -15,7 +15,7 @@ use crate::crontab::read::table::Table;
 
 /// Returns the problems, in the order of their lines.
 pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
-    let mut problems = table.flaws.clone();
+    let mut problems = table.errors.clone();
     let mut refused_lines = HashSet::new();
     let named = named_keys(table);
     for job in &table.jobs {
@@ -24,7 +24,7 @@ pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             refused_lines.insert(job.line);
         }
         problems.extend(job.warning_of_cut());
-        problems.extend(Locked::of(job).and_then(|locked| locked.warning_of_gap(job)));
+        problems.extend(Locked::of(job).and_then(|locked| locked.warning_of_unlocked_part(job)));
         problems.extend(cannot_start(job, host));
     }
     match scheduled(table) {

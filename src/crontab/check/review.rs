@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::crontab::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
-use crate::crontab::judge::chores::is_chore;
+use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::{Doubt, doubts};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::is_plain;
@@ -19,7 +19,7 @@ use crate::crontab::write::remedies;
 
 /// Returns the mentions, in the order of their lines.
 pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
-    let mut mentions = table.slips.clone();
+    let mut mentions = table.warnings.clone();
     mentions.extend(missing_settings(table, host));
     for job in &table.jobs {
         match options_in_comment(job) {
@@ -78,7 +78,7 @@ fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
     if is_decided || !has_due_times {
         return None;
     }
-    if job.directive.is_none() && is_chore(job) {
+    if job.directive.is_none() && is_certainly_host_local(job) {
         return None;
     }
     let remedy = match job.marker {

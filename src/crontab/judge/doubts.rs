@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use super::probably_local;
 use super::script::{ScriptFile, scripts};
-use super::upkeep;
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test;
 use crate::crontab::read::comments::Marker;
@@ -18,7 +18,7 @@ pub(in crate::crontab) const FILTERS: [&str; 6] =
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
     /// It looks after this part of its host.
-    Upkeep(&'static str),
+    ProbablyHostLocal(&'static str),
     /// Its command has the name of its host in it.
     NamesHost,
     /// It runs only after a test, which some hosts may fail.
@@ -38,7 +38,7 @@ pub(in crate::crontab) enum Doubt {
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Upkeep(subject) => write!(
+            Self::ProbablyHostLocal(subject) => write!(
                 f,
                 "it seems to look after its host's {subject}, which the other hosts need too"
             ),
@@ -72,9 +72,10 @@ impl fmt::Display for Doubt {
 pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
     let steps = steps(&job.tokens);
     let scripts = scripts(job, &steps, host);
-    let subject = upkeep::subject(&steps).or_else(|| scripts.iter().find_map(ScriptFile::upkeep));
+    let subject = probably_local::subject(&steps)
+        .or_else(|| scripts.iter().find_map(ScriptFile::host_local_subject));
     let doubts = [
-        subject.map(Doubt::Upkeep),
+        subject.map(Doubt::ProbablyHostLocal),
         names_host(job, host).then_some(Doubt::NamesHost),
         has_own_test(job, &steps).then_some(Doubt::OwnTest),
         is_dispatcher(job, &steps).then_some(Doubt::Dispatcher),

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::upkeep;
+use super::probably_local;
 use crate::crontab::host::CronHost;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell;
@@ -63,9 +63,9 @@ impl ScriptFile {
     }
 
     /// Returns the part of its host that it looks after.
-    pub(super) fn upkeep(&self) -> Option<&'static str> {
+    pub(super) fn host_local_subject(&self) -> Option<&'static str> {
         let mut commands = self.code().filter_map(shell::tokens);
-        commands.find_map(|tokens| upkeep::subject_in_script(&steps(&tokens)))
+        commands.find_map(|tokens| probably_local::subject_in_script(&steps(&tokens)))
     }
 
     /// Returns the program with which it searches the processes for its own name.

@@ -125,8 +125,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slips_resemble_a_directive_and_sentences_do_not() {
-        for slip in [
+    fn misspellings_resemble_a_directive_and_sentences_do_not() {
+        for misspelt in [
             " dblock skip",
             "DBLOCK: skip",
             " dblok: skip",
@@ -134,7 +134,7 @@ mod tests {
             " dblock : --key a",
             " dblock-skip",
         ] {
-            assert!(resembles_directive(slip), "{slip}");
+            assert!(resembles_directive(misspelt), "{misspelt}");
         }
         for prose in [" dblock skips this one", " dblock run --key a -- b", ""] {
             assert!(!resembles_directive(prose), "{prose}");

@@ -108,7 +108,10 @@ impl<'a> Locked<'a> {
     }
 
     /// Returns a warning if a part of the command has an effect on hosts that do not run the job.
-    pub(in crate::crontab) fn warning_of_gap(&self, job: &JobLine<'_>) -> Option<LineNote> {
+    pub(in crate::crontab) fn warning_of_unlocked_part(
+        &self,
+        job: &JobLine<'_>,
+    ) -> Option<LineNote> {
         let operator = self
             .unprotected_before()
             .or_else(|| self.unprotected_after())?;

@@ -26,9 +26,9 @@ pub(crate) struct Table<'a> {
     /// The variables that are in force at its end.
     pub(in crate::crontab) variables: Variables<'a>,
     /// What cron does not read as it was meant.
-    pub(crate) flaws: Vec<LineNote>,
+    pub(crate) errors: Vec<LineNote>,
     /// What was probably meant otherwise, such as a comment for dblock that has no effect.
-    pub(crate) slips: Vec<LineNote>,
+    pub(crate) warnings: Vec<LineNote>,
 }
 
 impl<'a> Table<'a> {
@@ -86,15 +86,15 @@ impl<'a> Table<'a> {
             }
         }
         if let Some((line, _)) = reader.directive {
-            reader.add_slip(line, "this comment has no effect; put it above its job");
+            reader.add_warning(line, "this comment has no effect; put it above its job");
         }
         Ok(Self {
-            flaws: flaws(&lines),
+            errors: errors(&lines),
             variables: Variables::at(usize::MAX, &assignments),
             lines,
             jobs: reader.jobs,
             format,
-            slips: reader.slips,
+            warnings: reader.warnings,
         })
     }
 }
@@ -103,7 +103,7 @@ impl<'a> Table<'a> {
 #[derive(Default)]
 struct TableReader<'a> {
     jobs: Vec<JobLine<'a>>,
-    slips: Vec<LineNote>,
+    warnings: Vec<LineNote>,
     /// The line and the text of a `# dblock:` comment that waits for its job.
     directive: Option<(usize, &'a str)>,
     markers: Markers,
@@ -121,7 +121,7 @@ impl<'a> TableReader<'a> {
             }
             self.directive = Some((line, text.trim()));
         } else if comments::resembles_directive(comment) {
-            self.add_slip(
+            self.add_warning(
                 line,
                 "this comment has no effect; begin it with '# dblock:'",
             );
@@ -140,18 +140,18 @@ impl<'a> TableReader<'a> {
         let trailing_comment = job.tail.trim_start().strip_prefix('#');
         if trailing_comment.is_some_and(comments::resembles_directive) {
             let text = "the comment at its end has no effect; put it on a line above the job";
-            self.add_slip(job.line, text);
+            self.add_warning(job.line, text);
         }
         // Debian's crontab(1) lists a carriage return in this way.
         if job.command.ends_with("\\r") {
             let text = "it seems to have a Windows line end; save the crontab with LF";
-            self.add_slip(job.line, text);
+            self.add_warning(job.line, text);
         }
         self.jobs.push(job);
     }
 
-    fn add_slip(&mut self, line: usize, text: &str) {
-        self.slips.push(LineNote::new(line, text));
+    fn add_warning(&mut self, line: usize, text: &str) {
+        self.warnings.push(LineNote::new(line, text));
     }
 }
 
@@ -172,24 +172,24 @@ fn assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
     assignments
 }
 
-fn flaws(lines: &[&str]) -> Vec<LineNote> {
-    let mut flaws = Vec::new();
+fn errors(lines: &[&str]) -> Vec<LineNote> {
+    let mut errors = Vec::new();
     if lines
         .first()
         .is_some_and(|first| first.starts_with('\u{feff}'))
     {
         let text = "cron cannot read the byte-order mark; save the file without it";
-        flaws.push(LineNote::new(1, text));
+        errors.push(LineNote::new(1, text));
     }
     if let Some(index) = lines.iter().position(|line| line.ends_with("\r\n")) {
         let text = "cron takes a Windows line end for text; save the file with LF";
-        flaws.push(LineNote::new(index + 1, text));
+        errors.push(LineNote::new(index + 1, text));
     }
     if lines.last().is_some_and(|last| !last.ends_with('\n')) {
         let text = "Debian's cron refuses a file without a last line end";
-        flaws.push(LineNote::new(lines.len(), text));
+        errors.push(LineNote::new(lines.len(), text));
     }
-    flaws
+    errors
 }
 
 /// Reads `NAME = value`, either of which may be in quotes.

@@ -7,7 +7,7 @@ fn output(text: &str, format: Option<Format>) -> String {
 }
 
 #[test]
-fn chores_stay_with_each_host_and_nothing_else_does() {
+fn only_host_local_commands_stay_with_each_host() {
     let table = r#"
         /usr/sbin/logrotate /etc/logrotate.conf >/dev/null 2>&1          => stays
         sudo nice -n 5 certbot renew -q && systemctl reload nginx        => stays
@@ -49,7 +49,7 @@ fn chores_stay_with_each_host_and_nothing_else_does() {
 }
 
 #[test]
-fn chore_with_a_comment_or_a_lock_is_under_the_lock() {
+fn host_local_command_with_a_comment_or_a_lock_is_under_the_lock() {
     let chosen = output("# dblock: --ttl 1m\n@daily certbot renew\n", None);
     let (_, line) = chosen.split_once('\n').expect("two lines");
     assert!(line.contains("--key certbot-renew-"), "{line}");
@@ -79,8 +79,8 @@ fn only_a_word_that_is_piped_in_as_a_password_changes_a_key() {
         assert_eq!(without_checksum(&key), name, "{command}");
         let former = format!("-sesame{}", &key[name.len()..]);
         let notes = converted(&text, None).expect(&text).new_keys;
-        let is_told = notes.iter().any(|note| note.text.contains(&former));
-        assert_eq!(is_told, command.contains("sesame"), "{notes:?}");
+        let is_mentioned = notes.iter().any(|note| note.text.contains(&former));
+        assert_eq!(is_mentioned, command.contains("sesame"), "{notes:?}");
     }
 }
 

@@ -184,7 +184,7 @@ fn another_key_joins_the_comment_that_a_job_has() {
 }
 
 #[test]
-fn chore_that_0_2_1_has_converted_changes_only_with_an_answer() {
+fn host_local_command_that_0_2_1_has_converted_changes_only_with_an_answer() {
     let text = "@daily dblock run --every '@daily' --key logrotate-5a19 -- logrotate x\n";
     assert!(proposals(text)[0].reasons[1].contains("logs"));
     assert_eq!(installed(text, None), text);

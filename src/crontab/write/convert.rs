@@ -6,7 +6,7 @@ use super::keys::{JobKey, Keys};
 use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper};
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::chores::is_chore;
+use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::doubts;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::{position_of_dblock, refusal};
@@ -91,7 +91,7 @@ pub(crate) fn convert(
     let mut notes = aligned.notes;
     notes.retain(|note| table.lines[note.line - 1] == wrapped_table.lines[note.line - 1]);
     notes.extend(wrapped.notes);
-    notes.extend(table.flaws.iter().chain(&table.slips).cloned());
+    notes.extend(table.errors.iter().chain(&table.warnings).cloned());
     notes.sort_by_key(|note| note.line);
     Ok(Edit {
         text: aligned.text,
@@ -119,7 +119,7 @@ fn wrap(
             let Some(locked) = Locked::of(job) else {
                 continue;
             };
-            changes.notes.extend(locked.warning_of_gap(job));
+            changes.notes.extend(locked.warning_of_unlocked_part(job));
             if locked.option("every").is_some()
                 && job.fields != "@reboot"
                 && matches!(times_of(job), Ok(None))
@@ -159,10 +159,10 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
 
 fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
     let Wrapper { job, host, .. } = *wrapper;
-    // A chore takes its key too, so that the other lines get the keys that they always got.
+    // A host-local line takes its key too, so that the others get the keys that they always got.
     let JobKey { key, former } = wrapper.key(keys)?;
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
-    if is_undecided && !keys.is_chosen(&key) && is_chore(job) {
+    if is_undecided && !keys.is_chosen(&key) && is_certainly_host_local(job) {
         let text = format!(
             "left to each host, because it serves only its own; to run it on one, put \
              '# dblock: --key {key}' above it"

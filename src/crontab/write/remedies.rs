@@ -17,7 +17,7 @@ pub(crate) enum Placement {
 
 pub(in crate::crontab) fn placement(doubt: Doubt) -> Placement {
     match doubt {
-        Doubt::Upkeep(_) => Placement::EveryHost,
+        Doubt::ProbablyHostLocal(_) => Placement::EveryHost,
         Doubt::NamesHost
         | Doubt::OwnTest
         | Doubt::Dispatcher
@@ -40,7 +40,7 @@ pub(in crate::crontab) fn options(doubts: &[Doubt]) -> String {
 /// Returns what the user can do about a doubt. If [`line_instead`] has a line, this introduces it.
 pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
     match doubt {
-        Doubt::Upkeep(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
+        Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
         Doubt::NamesHost => "to run it on one host, take the name out; other hosts may not see it as theirs, so give them the same answer".to_owned(),
         Doubt::OwnTest => "to let dblock choose the host, take the test out".to_owned(),
         Doubt::Dispatcher => "the line below starts it once a minute on one host, and lets it overlap".to_owned(),
@@ -84,7 +84,7 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
             "let the line be written with dblock in it, and with a key of your own".to_owned()
         }
-        Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest => {
+        Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest => {
             "if each host has to run it, put '# dblock: skip' above it, and convert again"
                 .to_owned()
         }

@@ -80,10 +80,10 @@ mod tests {
         assert!(guard.send(&Report::Gone));
         assert!(dblock.send(&Order::Name));
         drop(guard);
-        let mut heard = Vec::new();
+        let mut received = Vec::new();
         while let Some(report) = dblock.receive::<Report>().expect("a report or the end") {
-            heard.push(report);
+            received.push(report);
         }
-        assert_eq!(heard, [Report::Left, Report::Gone]);
+        assert_eq!(received, [Report::Left, Report::Gone]);
     }
 }

@@ -53,7 +53,7 @@ pub(super) struct Sentry {
     channel: Channel,
     timer: Timer,
     /// Wakes the main thread.
-    bell: EventFd,
+    waker: EventFd,
     state: Mutex<SentryState>,
 }
 
@@ -87,7 +87,9 @@ enum Kill {
 impl Sentry {
     /// Begins to watch over a job that has just started.
     pub(super) fn start(
-        (channel, timer, bell): (Channel, Timer, EventFd),
+        channel: Channel,
+        timer: Timer,
+        waker: EventFd,
         targets: Arc<Targets>,
         deadline: Tick,
     ) -> Arc<Self> {
@@ -106,7 +108,7 @@ impl Sentry {
         let sentry = Arc::new(Self {
             channel,
             timer,
-            bell,
+            waker,
             state: Mutex::new(state),
         });
         let own = Arc::clone(&sentry);
@@ -119,7 +121,7 @@ impl Sentry {
         loop {
             self.await_events(&[], Duration::MAX)?;
             let has_to_leave = self.step()?.work.leave;
-            self.bell.write(1).ok();
+            self.waker.write(1).ok();
             if has_to_leave {
                 return Ok(());
             }
@@ -128,12 +130,12 @@ impl Sentry {
 
     /// Waits up to `limit` until there may be work, or until `other` is readable.
     pub(super) fn await_work(&self, other: BorrowedFd<'_>, limit: Duration) -> io::Result<()> {
-        self.await_events(&[other, self.bell.as_fd()], limit)
+        self.await_events(&[other, self.waker.as_fd()], limit)
     }
 
     pub(super) fn take_work(&self) -> io::Result<Work> {
-        // Reset first, so that work which is added meanwhile rings again.
-        self.bell.read().ok();
+        // Reset first, so that work which is added meanwhile wakes the guard again.
+        self.waker.read().ok();
         let mut state = self.step()?;
         let mut work = std::mem::take(&mut state.work);
         state.work.leave = work.leave;
@@ -145,9 +147,9 @@ impl Sentry {
     /// Notes what is known of the job's pid namespaces, which decides how long signals wait.
     pub(super) fn set_may_span_namespaces(&self, may_span_namespaces: bool) -> io::Result<()> {
         let mut state = self.state();
-        let is_news = may_span_namespaces && !state.may_span_namespaces;
+        let is_new = may_span_namespaces && !state.may_span_namespaces;
         state.may_span_namespaces = may_span_namespaces;
-        if let (true, Kill::TreeAfterSurvey(_)) = (is_news, state.kill) {
+        if let (true, Kill::TreeAfterSurvey(_)) = (is_new, state.kill) {
             state.stop_tree();
         }
         Ok(self.timer.set(state.wake_at())?)

@@ -40,7 +40,7 @@ pub(super) fn run(
     let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
     let children = SignalFd::with_flags(&Signal::SIGCHLD.into(), flags)?;
     let timer = Timer::new()?;
-    let bell = EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?;
+    let waker = EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?;
     channel.send(&GuardMessage::Report(Report::Ready));
     let Some(started) = start_on_order(&channel, spec, roster)? else {
         return Ok(());
@@ -49,7 +49,7 @@ pub(super) fn run(
     // Only now, because starting the job needs a process with one thread.
     let targets = started.job.targets();
     let mut watch = GuardedJob {
-        sentry: Sentry::start((channel, timer, bell), targets, started.deadline),
+        sentry: Sentry::start(channel, timer, waker, targets, started.deadline),
         job: started.job,
         dblock,
         has_ended: false,

@@ -112,7 +112,7 @@ impl Acquisition {
     }
 
     /// Returns the latest error and how long the store has been failing, during the pause before a
-    /// retry. No call is in flight then, so the caller has time to tell somebody.
+    /// retry. No call is in flight then, so the caller has time to notify somebody.
     pub(crate) fn outage(&self, now: Tick) -> Option<(&StoreError, Duration)> {
         if !self.is_pausing() {
             return None;
@@ -131,7 +131,7 @@ impl Acquisition {
             StoreError::Unreachable(_) => does_not_wait && self.contact.is_first_call(),
             // A failover may be under way.
             StoreError::ReadOnly(_) => does_not_wait && !self.contact.has_returned_rows(),
-            // The password may be changing, or the service behind `password-command` may be away.
+            // The password may be changing, or the service behind `password-command` may be down.
             StoreError::Denied(_) => {
                 let has_no_second_chance =
                     self.wanted.due.is_some() && error.is_failed_password_command();

@@ -24,7 +24,7 @@ impl LastTry {
     pub(super) fn note_failure(&mut self, error: &StoreError, took: Duration) {
         let took = match error {
             StoreError::Denied(_) => took,
-            // Some hosts may have refused while the others were away.
+            // Some hosts may have refused while the others were unavailable.
             _ => Duration::ZERO,
         };
         self.slowest_refusal = self.slowest_refusal.max(Some(took));

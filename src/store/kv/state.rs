@@ -1,7 +1,7 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
 use super::contract::{CellChange, Mutation, Name, Snapshot};
-use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOTS};
+use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, schedule_slots};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 
@@ -16,11 +16,11 @@ pub(super) enum RecordKind {
 impl RecordKind {
     pub(super) const ALL: [Self; 3] = [Self::Once, Self::Order, Self::Schedule];
 
-    fn slots(self) -> &'static [u16] {
+    fn slots(self) -> Vec<u16> {
         match self {
-            Self::Once => &[ONCE_SLOT],
-            Self::Order => &[ORDER_SLOT],
-            Self::Schedule => &SCHEDULE_SLOTS,
+            Self::Once => vec![ONCE_SLOT],
+            Self::Order => vec![ORDER_SLOT],
+            Self::Schedule => schedule_slots().collect(),
         }
     }
 
@@ -65,7 +65,7 @@ impl RecordKind {
         if self.progress(source) <= self.progress(target) {
             return Vec::new();
         }
-        let mut slots = self.slots().to_vec();
+        let mut slots = self.slots();
         let is_empty = |slot: &u16| target.cell(&Name::Slot(*slot)).is_none();
         slots.extend(self.success_slot(source).filter(is_empty));
         let copy = |slot| {

@@ -7,8 +7,8 @@ use super::record::UNKNOWN;
 use super::state::RecordKind;
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request, Revocation, Row,
-    State, Token, Ttl, Waiter, is_state_slot, rules, to_millis,
+    Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation, Row, State, Token,
+    Ttl, Waiter, is_state_slot, retired_slots, rules, to_millis,
 };
 use crate::records::Mark;
 use crate::schedule::{self, ScheduleState};
@@ -191,7 +191,7 @@ impl<C: KvBackend> KvStore<C> {
         self.begin().read(key)?;
         self.apply(key, |rows, _| {
             let mut removed = Vec::new();
-            for slot in RETIRED_SLOTS {
+            for slot in retired_slots() {
                 if rows.get(&slot).is_some_and(|row| wanted(&row.grant.owner)) {
                     removed.extend(rows.remove(&slot).map(|row| row.grant.owner));
                 }

@@ -146,14 +146,14 @@ impl KvBackend for FakeBackend {
         server.exchanges += 1;
         let fault = server.faults.pop().flatten();
         if fault == Some(InjectedFault::Unheard) {
-            return Err(StoreError::Unreachable("it is away".into()));
+            return Err(StoreError::Unreachable("it is down".into()));
         }
         let done = server.fits(key.as_str(), changes);
         for change in changes.iter().filter(|_| done) {
             server.make(key.as_str(), change);
         }
         if fault == Some(InjectedFault::Unanswered) {
-            return Err(StoreError::Unavailable("it went away".into()));
+            return Err(StoreError::Unavailable("it went down".into()));
         }
         let snapshot = server.seen(key.as_str());
         Ok((done, snapshot))
@@ -530,7 +530,7 @@ fn renewal_copies_lease_to_recovered_server() {
     for server in &servers {
         assert_eq!(server.open().holders(None).expect("rows")[0].grant, grant);
     }
-    // One clock that jumps, or one server that is away, ends nothing.
+    // One clock that jumps, or one server that is unavailable, ends nothing.
     servers[0].pass(3600);
     assert!(is_busy(&mut other));
     assert_eq!(other.holders(None).expect("rows")[0].state, State::Held);
@@ -578,11 +578,11 @@ fn tokens_rise_whichever_servers_have_granted_the_lease() {
     servers[0].server().counter = 1_000_000;
     let mut store = quorum(&servers);
     let mut last = acquire(&mut store);
-    for away in [0, 1, 2, 0] {
+    for unavailable in [0, 1, 2, 0] {
         let released = store.release(&last, DONE, None).expect("an answer");
         assert_eq!(released, Released::Released);
         servers.iter().for_each(|server| server.fail(&[]));
-        servers[away].fail(&[Some(InjectedFault::Unheard); 50]);
+        servers[unavailable].fail(&[Some(InjectedFault::Unheard); 50]);
         let next = acquire(&mut store);
         assert!(next.token > last.token, "{next:?} after {last:?}");
         last = next;

@@ -218,7 +218,7 @@ impl Queue {
             && let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)))
             && let Ok(ids) = client.select(&[query], |row| row.text("waiter_id"))
         {
-            WakeSocket::ring(&ids, WOKEN).ok();
+            WakeSocket::wake(&ids, WOKEN).ok();
         }
     }
 

@@ -65,7 +65,7 @@ pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) 
      VALUES ('trim_history', '1') ON DUPLICATE KEY UPDATE value='1'";
 
 /// A session that waits for a table blocks all later ones, including renewals.
-const IMPATIENT: &str = "SET SESSION lock_wait_timeout=1";
+const SHORT_LOCK_TIMEOUT: &str = "SET SESSION lock_wait_timeout=1";
 
 /// The columns of the history that a separate statement fills. They are optional.
 const DETAILS: [&str; 4] = ["output", "due", "directory", "details"];
@@ -331,7 +331,7 @@ pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<
     }
     let database: Option<String> = client.ask("SELECT DATABASE()")?.cell(0);
     let mut preamble = Vec::from_iter(database.map(|name| format!("USE {}", identifier(&name))));
-    preamble.push(IMPATIENT.to_owned());
+    preamble.push(SHORT_LOCK_TIMEOUT.to_owned());
     let remedy = sql::for_administrator(&preamble, &found.additions);
     Ok(sql::incomplete(&found.additions, remedy))
 }
@@ -348,7 +348,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
     let mut steps = statements(SCHEMA);
     let mut changed = Initialized::Created;
     if !additions.is_empty() {
-        steps.push(IMPATIENT.to_owned());
+        steps.push(SHORT_LOCK_TIMEOUT.to_owned());
         steps.extend(additions.iter().map(|addition| addition.statement.clone()));
         changed = Initialized::Upgraded;
     }

@@ -444,13 +444,13 @@ mod tests {
                     error: StoreError::Denied(String::new()),
                     cause: FailureKind::Mismatch,
                 }),
-                "away" => Err(StoreError::Unreachable(String::new()).into()),
+                "down" => Err(StoreError::Unreachable(String::new()).into()),
                 _ => Ok(()),
             });
             reached.map_err(|error| error.is_retryable())
         };
         assert_eq!(is_retryable(["plain", "good"]), Ok(()));
-        assert_eq!(is_retryable(["away", "plain"]), Err(true));
+        assert_eq!(is_retryable(["down", "plain"]), Err(true));
         assert_eq!(is_retryable(["plain", "plain"]), Err(false));
     }
 
@@ -515,18 +515,18 @@ mod tests {
             dialer.server.forget_refusals();
             let reached = dialer.connect(|dial| match hosts[dial.host] {
                 "refuses" => Err(StoreError::Denied(String::new()).into()),
-                "away" => Err(StoreError::Unreachable(String::new()).into()),
+                "down" => Err(StoreError::Unreachable(String::new()).into()),
                 _ => Ok(()),
             });
             reached.map_err(|error| error.is_retryable())
         };
         assert_eq!(
-            is_retryable(["refuses", "away"]),
+            is_retryable(["refuses", "down"]),
             Err(false),
             "never worked"
         );
         assert_eq!(is_retryable(["refuses", "good"]), Ok(()));
-        assert_eq!(is_retryable(["refuses", "away"]), Err(true));
+        assert_eq!(is_retryable(["refuses", "down"]), Err(true));
         assert_eq!(is_retryable(["good", "refuses"]), Ok(()));
         assert_eq!(is_retryable(["refuses", "refuses"]), Err(false));
     }

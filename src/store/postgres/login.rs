@@ -99,7 +99,7 @@ pub(super) fn log_in(
     }
     open.send(|output| frontend::startup_message(database.startup(dial.server), output))?;
     authenticate(open, database, dial)?;
-    let mut flaw = None;
+    let mut defect = None;
     while !open.is_ready {
         match open.receive()? {
             Message::BackendKeyData(key) => {
@@ -108,7 +108,7 @@ pub(super) fn log_in(
             }
             Message::ParameterStatus(status) => {
                 if let (Ok(name), Ok(value)) = (status.name(), status.value()) {
-                    flaw = flaw.or_else(|| unfit(name, value, dial.server.is_examined));
+                    defect = defect.or_else(|| unfit(name, value, dial.server.is_examined));
                 }
             }
             Message::NoticeResponse(_) | Message::ReadyForQuery(_) => {}
@@ -116,7 +116,7 @@ pub(super) fn log_in(
         }
     }
     open.stream.set_logged_in();
-    match flaw {
+    match defect {
         Some(why) => Err(Fault::Unsuitable(why)),
         None => Ok(()),
     }

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use super::client::{ReconnectingClient, Woken};
-use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
+use super::sql::{NOW, SQL, UNFLUSHED, begin_housekeeping, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
 use crate::store::sql::{Handle, LockTable, Packet, Result, SqlClient, StatementResult, holders};
 use crate::store::{Place, StoreError, Turn, Waited};
@@ -27,7 +27,7 @@ const CONNECTED: u64 = 64;
 /// The same behind a pool, where each may occupy one of a few connections to the server.
 const CONNECTED_TO_POOL: u64 = 8;
 
-/// The columns of a statement that wakes the waiters that it finds, and names them for [`ring()`].
+/// The columns of a statement that wakes the waiters that it finds, and names them for [`wake_locally()`].
 const NOTIFY: &str = "waiter_id, pg_notify('dblock_'||waiter_id,'')";
 
 /// A client's state in the queue for its key.
@@ -139,10 +139,10 @@ impl Queue {
     }
 
     /// Adds the removal of the waiter to a packet, if it may still have a row. The result is
-    /// for [`ring()`].
+    /// for [`wake_locally()`].
     pub(super) fn leave(&self, key: &Key, packet: &mut Packet) -> Option<Handle> {
         let id = self.shown_as.as_ref()?;
-        begin_chores(packet);
+        begin_housekeeping(packet);
         packet.push(SQL.forget_waiters(self.shown_as.as_slice()));
         packet.push(format!("UNLISTEN {}", channel(id)));
         // The first waiter has to watch the lease, and the second has to watch the first.
@@ -320,7 +320,7 @@ fn is_ahead_of(waiter: &Owner) -> String {
 /// Marks the waiters ahead that have been inactive for `idle`. Returns whether there were any.
 fn pass(client: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Result<bool> {
     let mut packet = Packet::default();
-    begin_chores(&mut packet);
+    begin_housekeeping(&mut packet);
     let passed = packet.push(format!(
         "UPDATE dblock.waiter SET backend=0 WHERE waiter_id IN (SELECT waiter_id {} AND {} \
          AND seen<{NOW}-{} FOR UPDATE SKIP LOCKED) RETURNING {NOTIFY}",
@@ -330,14 +330,14 @@ fn pass(client: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Res
     ));
     let woken = wake(&waiter.key, 1, &mut packet);
     let exchange = client.exchange(&packet);
-    ring(exchange.get(woken));
+    wake_locally(exchange.get(woken));
     Ok(exchange.answer(passed)?.affected > 0)
 }
 
 /// Commits what a packet has so far, and then wakes the first waiters. The result is for
-/// [`ring()`].
+/// [`wake_locally()`].
 pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
-    begin_chores(packet);
+    begin_housekeeping(packet);
     packet.push(format!(
         "SELECT {NOTIFY} FROM (SELECT waiter_id {} ORDER BY place LIMIT {count}) AS front",
         present(key)
@@ -346,11 +346,11 @@ pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
 
 /// Wakes those of the notified waiters that are on this host and have no connection. If that
 /// fails, they check again after their pause.
-pub(super) fn ring(woken: Option<&StatementResult>) {
+pub(super) fn wake_locally(woken: Option<&StatementResult>) {
     if let Some(Ok(ids)) = woken.map(|woken| woken.read(|row| row.text("waiter_id")))
         && !ids.is_empty()
     {
-        WakeSocket::ring(&ids, ids.len()).ok();
+        WakeSocket::wake(&ids, ids.len()).ok();
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
 use super::database::user;
-use super::sql::{IMPATIENT, SQL, TRIMMED, identifier};
+use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMED, identifier};
 use crate::store::sql::{
     self, Addition, Packet, Result, SqlClient, StatementResult, TextRow, join, statements,
 };
@@ -344,7 +344,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         // Locking any table makes the session refresh its cache of the catalog.
         packet.push("SELECT FROM pg_namespace LIMIT 0");
         // A session that waits for a table blocks all later ones, including renewals.
-        packet.push(IMPATIENT);
+        packet.push(SHORT_LOCK_TIMEOUT);
         // An event trigger may name its own tables without a schema.
         packet.push("SET LOCAL search_path TO DEFAULT");
         packet.extend(steps.iter().map(|step| step.statement.clone()));

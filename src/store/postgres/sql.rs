@@ -38,16 +38,16 @@ pub(super) fn identifier(name: &str) -> String {
 pub(super) const TRIMMED: &str = "'dblock: runs delete old entries'";
 
 /// Makes a transaction give up soon if what it needs is locked.
-pub(super) const IMPATIENT: &str = "SET LOCAL lock_timeout=200";
+pub(super) const SHORT_LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout=200";
 
 /// Lets a commit return before it is on disk.
 pub(super) const UNFLUSHED: &str = "SET LOCAL synchronous_commit=off";
 
 /// Begins a transaction that no lease depends on. The server answers a packet as a whole, so
 /// this one waits neither for the disk nor long for a lock.
-pub(super) fn begin_chores(packet: &mut Packet) {
+pub(super) fn begin_housekeeping(packet: &mut Packet) {
     packet.commit();
-    packet.push(IMPATIENT);
+    packet.push(SHORT_LOCK_TIMEOUT);
     packet.push(UNFLUSHED);
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::client::ReconnectingClient;
 use super::database::Database;
 use super::queue::{self, Queue};
-use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
+use super::sql::{NOW, SHORT_LOCK_TIMEOUT, SQL, UNFLUSHED, begin_housekeeping};
 use super::{examine, history, locks, schema, session_lock};
 use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, Token,
@@ -174,7 +174,7 @@ impl PostgresStore {
         }
         // Nor may a fence keep a success from being recorded.
         if !entries.is_empty() || last.is_some() {
-            packet.push(IMPATIENT);
+            packet.push(SHORT_LOCK_TIMEOUT);
         }
         // The key's row comes last, so that nobody else waits for a locked history.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
@@ -194,12 +194,12 @@ impl PostgresStore {
             End::Dropped => None,
         };
         let exchange = self.client.exchange(&packet);
-        queue::ring(exchange.get(woken));
+        queue::wake_locally(exchange.get(woken));
         self.note_left(&exchange, left);
 
-        let was_impatient =
+        let hit_short_timeout =
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
-        let has_failed = |entry| was_impatient || exchange.failed_at(entry).is_some();
+        let has_failed = |entry| hit_short_timeout || exchange.failed_at(entry).is_some();
         if recorded.into_iter().any(has_failed) {
             if last.is_some() {
                 return Ok(false);
@@ -216,7 +216,7 @@ impl PostgresStore {
     fn note_left(&mut self, exchange: &Exchange, left: Option<Handle>) {
         if let Some(woken) = left.and_then(|statement| exchange.get(statement)) {
             self.queue.shown_as = None;
-            queue::ring(Some(woken));
+            queue::wake_locally(Some(woken));
         }
     }
 
@@ -236,7 +236,10 @@ impl PostgresStore {
         let Some(keep) = sql::age_to_trim(self.state.retention) else {
             return Ok(());
         };
-        let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
+        let queries = [
+            SHORT_LOCK_TIMEOUT.to_owned(),
+            SQL.oldest(&latest.grant.key, keep),
+        ];
         let old = self.client.select(&queries, |row| row.entry())?;
         self.client.trim(old, latest, self.state.retention)
     }
@@ -274,7 +277,7 @@ impl Locks for PostgresStore {
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let left = self.queue.leave(key, &mut packet);
         let recorded = self.state.predecessor.as_ref().map(|entry| {
-            begin_chores(&mut packet);
+            begin_housekeeping(&mut packet);
             packet.push(history::record(entry))
         });
         let exchange = self.client.exchange(&packet);
@@ -323,7 +326,7 @@ impl Locks for PostgresStore {
         };
         let woken = left.is_none().then(|| queue::wake(key, 1, &mut packet));
         let exchange = self.client.exchange(&packet);
-        queue::ring(woken.and_then(|statement| exchange.get(statement)));
+        queue::wake_locally(woken.and_then(|statement| exchange.get(statement)));
         self.note_left(&exchange, left);
         exchange.answer(left.unwrap_or(vacated)).map(drop)
     }
@@ -350,7 +353,7 @@ impl Locks for PostgresStore {
         packet.push(any);
         let woken = queue::wake(key, 1, &mut packet);
         let exchange = self.client.exchange(&packet);
-        queue::ring(exchange.get(woken));
+        queue::wake_locally(exchange.get(woken));
         Ok(exchange.answer(in_force)?.affected > 0)
     }
 }
@@ -527,7 +530,7 @@ impl SqlStore for PostgresStore {
 
     fn trim_skips(&mut self, deletion: String) {
         let mut packet = Packet::default();
-        begin_chores(&mut packet);
+        begin_housekeeping(&mut packet);
         packet.push(deletion);
         self.client.exchange(&packet);
     }

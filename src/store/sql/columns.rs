@@ -188,7 +188,8 @@ impl Dialect {
     /// Returns the columns that identify a slot and its holder, beginning with key and slot.
     pub(crate) fn holder_columns(
         &self,
-        (key, slot): (&Key, u16),
+        key: &Key,
+        slot: u16,
         owner: &Owner,
         kind: Kind,
         claimant: &Claimant,
@@ -204,22 +205,23 @@ impl Dialect {
     }
 
     fn grant_columns(&self, grant: &Grant, kind: Kind, claimant: &Claimant) -> Vec<Assignment> {
-        let slot = (&grant.key, grant.slot);
-        let mut columns = self.holder_columns(slot, &grant.owner, kind, claimant);
+        let (key, slot) = (&grant.key, grant.slot);
+        let mut columns = self.holder_columns(key, slot, &grant.owner, kind, claimant);
         columns.push(("token", self.number(grant.token.0)));
         columns
     }
 
     /// Returns the columns of a lease that begins now, except its token and that time.
     pub(crate) fn lease_columns(&self, request: &Request) -> Vec<Assignment> {
-        let slot = (&request.key, request.slot);
+        let (key, slot) = (&request.key, request.slot);
         let terms = &request.terms;
         let until = |start: &str, length| match length {
             Duration::ZERO => "0".to_owned(),
             length => format!("{start}+{}", self.millis(length)),
         };
         let once_per = terms.once_per.unwrap_or_default();
-        let mut row = self.holder_columns(slot, &request.owner, request.kind, &request.claimant);
+        let mut row =
+            self.holder_columns(key, slot, &request.owner, request.kind, &request.claimant);
         row.extend([
             ("expire_at", until(self.clock, request.ttl.get())),
             ("ttl_ms", self.millis(request.ttl.get())),

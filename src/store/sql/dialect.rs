@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Grant, Key, Owner, Row, SCHEDULE_SLOTS, to_millis};
+use crate::lock::{Grant, Key, Owner, Row, schedule_slots, to_millis};
 
 /// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]
@@ -109,7 +109,7 @@ impl Dialect {
 
     /// Matches the schedule state of a key, or of all keys.
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
-        let slots = SCHEDULE_SLOTS.map(|slot| slot.to_string()).join(",");
+        let slots = Vec::from_iter(schedule_slots().map(|slot| slot.to_string())).join(",");
         format!("slot IN ({slots}) AND {}", self.of_keys(key))
     }
 

@@ -8,7 +8,7 @@ use super::dialect::assign;
 use super::packet::{Handle, Packet};
 use super::server::{KeyRows, LockTable};
 use crate::lock::rules::Rows;
-use crate::lock::{COVERAGE_SLOT, Grant, Key, Now, Row, is_state_slot};
+use crate::lock::{Grant, Key, Now, Row, is_state_slot, write_order};
 use crate::store::{Result, StoreError};
 
 /// How often a change is retried because other hosts have changed the same row.
@@ -57,10 +57,7 @@ impl StateChange {
         let has_changed =
             |row: &&Row| is_state_slot(row.grant.slot) && before.get(&row.grant.slot) != Some(row);
         let mut changed = Vec::from_iter(after.values().filter(has_changed));
-        // The journal comes before the schedule, because it is the row that others compete for, and
-        // a run that the schedule already has is not recorded again. The coverage comes last,
-        // because it hands its gaps over to the journal. With one order, chains cannot deadlock.
-        changed.sort_by_key(|row| row.grant.slot == COVERAGE_SLOT);
+        changed.sort_by_key(|row| write_order(row.grant.slot));
         let write = |row: &Row| {
             let stored = before.get(&row.grant.slot);
             Write {

@@ -106,7 +106,7 @@ impl Dialect {
         own: &[Assignment],
     ) -> String {
         let until = length.map(|length| format!("{}+{}", self.clock, self.millis(length)));
-        let mut row = self.holder_columns((key, BLOCK_SLOT), &Owner::generate(), Kind::Block, by);
+        let mut row = self.holder_columns(key, BLOCK_SLOT, &Owner::generate(), Kind::Block, by);
         row.extend_from_slice(own);
         row.extend([
             ("ttl_ms", "0".to_owned()),

@@ -10,7 +10,7 @@ use super::state::SqlState;
 use super::state_change::{StateChange, change_state};
 use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{End, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Released, Skip, Skips};
+use crate::lock::{End, Entry, Grant, Key, Now, Query, Released, Skip, Skips, retired_slots};
 use crate::records::Mark;
 use crate::schedule::{self, ScheduleState};
 use crate::store::StoreError::{Denied, Schema, Transient};
@@ -224,8 +224,8 @@ impl<S: SqlStore> Records for S {
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let sql = S::Client::SQL;
-        let deletions = RETIRED_SLOTS.map(|slot| sql.delete_locks(&sql.of_slot(key, slot)));
-        let results = self.client().exchange_all(&deletions)?;
+        let deletions = retired_slots().map(|slot| sql.delete_locks(&sql.of_slot(key, slot)));
+        let results = self.client().exchange_all(&Vec::from_iter(deletions))?;
         Ok(results.iter().any(|result| result.affected > 0))
     }
 }

@@ -86,7 +86,7 @@ impl<'a> Certificate<'a> {
     }
 
     /// Returns why it is not valid at this time.
-    pub(super) fn date_flaw(&self, now: UnixTime) -> Option<&'static str> {
+    pub(super) fn date_defect(&self, now: UnixTime) -> Option<&'static str> {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         let validity = self.fields.validity();
         if now < validity.not_before.timestamp() {
@@ -99,7 +99,7 @@ impl<'a> Certificate<'a> {
     }
 
     /// Returns why it cannot have this role, by the rules of OpenSSL's clients.
-    pub(super) fn flaw(&self, role: Role) -> Option<&'static str> {
+    pub(super) fn defect(&self, role: Role) -> Option<&'static str> {
         let fields = &self.fields;
         let (Ok(constraints), Ok(usage), Ok(purposes)) = (
             fields.basic_constraints(),
@@ -117,9 +117,9 @@ impl<'a> Certificate<'a> {
         let constraints = constraints.map(|extension| extension.value);
         let usage = usage.map(|extension| extension.value);
         match role {
-            Role::Server => self.flaw_as_server(usage),
+            Role::Server => self.defect_as_server(usage),
             Role::Authority { below, is_last } => {
-                self.flaw_as_authority(constraints, usage, below, is_last)
+                self.defect_as_authority(constraints, usage, below, is_last)
             }
         }
     }
@@ -134,7 +134,7 @@ impl<'a> Certificate<'a> {
         })
     }
 
-    fn flaw_as_server(&self, usage: Option<&KeyUsage>) -> Option<&'static str> {
+    fn defect_as_server(&self, usage: Option<&KeyUsage>) -> Option<&'static str> {
         let allows_tls = usage.is_none_or(|usage| {
             usage.digital_signature() || usage.key_encipherment() || usage.key_agreement()
         });
@@ -148,7 +148,7 @@ impl<'a> Certificate<'a> {
         None
     }
 
-    fn flaw_as_authority(
+    fn defect_as_authority(
         &self,
         constraints: Option<&BasicConstraints>,
         usage: Option<&KeyUsage>,

@@ -102,11 +102,13 @@ impl<'a> ChainSearch<'a> {
                 },
             };
             let issuer = chain.get(place + 1).copied();
-            let flaw = certificate.date_flaw(self.now).or(certificate.flaw(role));
-            let flaw = flaw.map(str::to_owned);
-            let revoked = || revocation::flaw(self.lists?, certificate, issuer, self.now);
-            if let Some(flaw) = flaw.or_else(revoked) {
-                return Err(refusal(&chain[..=place], &flaw));
+            let defect = certificate
+                .date_defect(self.now)
+                .or(certificate.defect(role));
+            let defect = defect.map(str::to_owned);
+            let revoked = || revocation::defect(self.lists?, certificate, issuer, self.now);
+            if let Some(defect) = defect.or_else(revoked) {
+                return Err(refusal(&chain[..=place], &defect));
             }
         }
         self.ask_rustls(chain)
@@ -122,8 +124,9 @@ impl<'a> ChainSearch<'a> {
             let obstacle = beyond_rustls(&chain[..=place]);
             if has_constraints && let Some(obstacle) = obstacle {
                 // Only rustls checks name constraints.
-                let flaw = format!("has nameConstraints, which dblock cannot check for {obstacle}");
-                return Err(refusal(&chain[..=place], &flaw));
+                let defect =
+                    format!("has nameConstraints, which dblock cannot check for {obstacle}");
+                return Err(refusal(&chain[..=place], &defect));
             }
             if obstacle.is_none() && (has_constraints || first_trusted == Some(place)) {
                 self.verify_with_rustls(server, &chain[1..place], top)?;
@@ -151,8 +154,8 @@ impl<'a> ChainSearch<'a> {
         match verified {
             // The library does not export the type of this reason.
             Err(error) if format!("{error:?}").contains("NameConstraint") => {
-                let flaw = "may issue only other names (nameConstraints)";
-                Err(refusal(&[server, top], flaw))
+                let defect = "may issue only other names (nameConstraints)";
+                Err(refusal(&[server, top], defect))
             }
             other => other,
         }
@@ -178,11 +181,11 @@ fn beyond_rustls(chain: &[&Certificate<'_>]) -> Option<&'static str> {
     }
 }
 
-/// Returns the error for a flaw of the last certificate of a chain.
-fn refusal(chain: &[&Certificate<'_>], flaw: &str) -> Error {
+/// Returns the error for a defect of the last certificate of a chain.
+fn refusal(chain: &[&Certificate<'_>], defect: &str) -> Error {
     let server = chain[0].name();
     rejection(match chain {
-        [_, .., last] => format!("{server} depends on {}, which {flaw}", last.name()),
-        _ => format!("{server} {flaw}"),
+        [_, .., last] => format!("{server} depends on {}, which {defect}", last.name()),
+        _ => format!("{server} {defect}"),
     })
 }

@@ -13,7 +13,7 @@ use super::name::describe;
 
 /// Returns why the lists, in DER format, do not clear a certificate. As in OpenSSL, each issuer
 /// needs a current list. For the last certificate of a chain there is no key to verify one.
-pub(super) fn flaw(
+pub(super) fn defect(
     lists: &[Vec<u8>],
     certificate: &Certificate<'_>,
     issuer: Option<&Certificate<'_>>,

@@ -85,8 +85,8 @@ impl Verifier {
             let der = CertificateDer::from(server.der);
             let parsed = ParsedCertificate::try_from(&der)?;
             verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, now, algorithms)?;
-            return match server.flaw(Role::Server) {
-                Some(flaw) => Err(rejection(format!("{} {flaw}", server.name()))),
+            return match server.defect(Role::Server) {
+                Some(defect) => Err(rejection(format!("{} {defect}", server.name()))),
                 None => Ok(NameRule::Strict),
             };
         }
@@ -207,8 +207,8 @@ impl ServerCertVerifier for Verifier {
         if !self.mode.verifies() {
             return verified;
         }
-        if let Some(flaw) = server.date_flaw(now) {
-            return Err(rejection(flaw.to_owned()));
+        if let Some(defect) = server.date_defect(now) {
+            return Err(rejection(defect.to_owned()));
         }
         if self.mode == TlsMode::VerifyPassword && server.is_self_issued() {
             return verified;

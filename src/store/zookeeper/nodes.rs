@@ -173,14 +173,14 @@ mod tests {
     }
 
     /// Returns what requests do, in short.
-    fn told(requests: &[Op]) -> String {
-        let told = requests.iter().map(|request| match request {
+    fn described(requests: &[Op]) -> String {
+        let described = requests.iter().map(|request| match request {
             Op::Create(path, text, _) => format!("+{path} {text}"),
             Op::Delete(path) => format!("-{path}"),
             Op::Set(path, text, _) => format!("={path} {text}"),
             other => panic!("{other:?}"),
         });
-        told.collect::<Vec<_>>().join("; ")
+        described.collect::<Vec<_>>().join("; ")
     }
 
     #[test]
@@ -201,8 +201,9 @@ mod tests {
     #[test]
     fn lease_has_an_ephemeral_node() {
         let old = cell(SLOT, "5 6 x", &stat(3, 9, 1));
-        let one =
-            |old, to, is_lease, keeps| told(&requests("/c", old, &change(to, is_lease), keeps));
+        let one = |old, to, is_lease, keeps| {
+            described(&requests("/c", old, &change(to, is_lease), keeps))
+        };
         let text = || "y".to_owned();
         assert_eq!(
             one(None, Mutation::Granted(text()), true, false),

@@ -1,4 +1,4 @@
-//! `dblock alert`: each receiver hears of each change once, even if the sending host fails.
+//! `dblock alert`: each recipient is notified of each change once, even if the sending host fails.
 
 use std::fs;
 use std::time::Duration;
@@ -13,20 +13,20 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 on_every_fleet!(
     many_hosts_report_each_change_once,
-    undelivered_message_is_told_again,
-    host_that_dies_while_it_tells_loses_no_message,
-    receivers_do_not_swallow_each_others_news,
+    undelivered_message_is_sent_again,
+    host_that_dies_during_delivery_loses_no_message,
+    each_recipient_gets_its_own_notifications,
     ledger_holds_more_keys_than_one_row,
-    a_job_that_fails_on_and_off_is_one_trouble,
+    a_flapping_job_is_one_incident,
     a_retired_job_has_recovered_whatever_its_trouble_was,
 );
 
 on_fleets_with_one_clock!(
-    reminder_comes_after_a_day_and_a_healed_miss_is_told,
-    a_failure_that_is_mended_within_a_long_grace_is_not_told,
+    reminder_comes_after_a_day_and_a_healed_miss_is_reported,
+    a_failure_that_is_mended_within_a_long_grace_is_not_reported,
     maintenance_is_two_messages_that_page_nobody,
     the_metric_has_the_severity_that_is_reported,
-    no_miss_is_told_again_after_gc,
+    no_miss_is_reported_again_after_gc,
 );
 
 /// The tests share some servers, so each watches only its own keys.
@@ -41,17 +41,17 @@ impl Fleet<'_> {
 
     /// Returns what a line without options prints.
     #[track_caller]
-    fn news(&self) -> String {
+    fn notifications(&self) -> String {
         self.alert("").code(0).quiet().text().to_owned()
     }
 
-    /// Returns the event and the severity of each change that a command is told.
+    /// Returns the event and the severity of each change that a command gets.
     #[track_caller]
     fn changes(&self) -> Vec<String> {
-        let tell = r#"jq -r '.changes[] | .event + " " + .severity' "$DBLOCK_JSON_FILE""#;
-        let alert = self.shell(&format!("dblock {ALERT} --command \"$TELL\""));
-        let told = alert.env("TELL", tell).run().code(0);
-        told.told().lines().map(str::to_owned).collect()
+        let notify = r#"jq -r '.changes[] | .event + " " + .severity' "$DBLOCK_JSON_FILE""#;
+        let alert = self.shell(&format!("dblock {ALERT} --command \"$NOTIFY\""));
+        let alerted = alert.env("NOTIFY", notify).run().code(0);
+        alerted.stderr_text().lines().map(str::to_owned).collect()
     }
 
     #[track_caller]
@@ -77,13 +77,13 @@ fn many_hosts_report_each_change_once(fleet: &Fleet) {
     );
     assert!(trouble.contains("do now"), "{trouble}");
 
-    // Neither another failure nor a retry in progress is news.
+    // Neither another failure nor a retry in progress causes a notification.
     fleet.fails(HOURLY);
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
     let gate = fleet.store.gate();
     let mut retry = fleet.cron(HOURLY, &format!("echo $$; {}", gate.wait()));
     retry.job();
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
     gate.open();
     retry.wait().code(0);
     let [recovery] = &alert_on_all_hosts()[..] else {
@@ -93,10 +93,10 @@ fn many_hosts_report_each_change_once(fleet: &Fleet) {
         recovery.contains("RECOVERED from FAILING. It succeeded at"),
         "{recovery}"
     );
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
 }
 
-fn undelivered_message_is_told_again(fleet: &Fleet) {
+fn undelivered_message_is_sent_again(fleet: &Fleet) {
     fleet.fails(HOURLY);
     let refused = fleet.alert("--name ops --command 'exit 7'").code(69);
     refused.one_line(&["the --command failed", "FAILING"]);
@@ -105,13 +105,15 @@ fn undelivered_message_is_told_again(fleet: &Fleet) {
     fleet.alert("--name ops --command 'exit 7'").code(0).quiet();
 }
 
-fn host_that_dies_while_it_tells_loses_no_message(fleet: &Fleet) {
+fn host_that_dies_during_delivery_loses_no_message(fleet: &Fleet) {
     fleet.fails(HOURLY);
-    let (gate, told) = (fleet.store.gate(), fleet.store.file("told"));
-    let line = format!("dblock {ALERT} --name ops --command \"$TELL\"");
-    let hanging = format!(": >{}; {}", told.display(), gate.wait());
-    let first = fleet.shell(&line).env("TELL", hanging).start();
-    wait::until("the command", || wait::check(told.exists(), first.facts()));
+    let (gate, alerted) = (fleet.store.gate(), fleet.store.file("alerted"));
+    let line = format!("dblock {ALERT} --name ops --command \"$NOTIFY\"");
+    let hanging = format!(": >{}; {}", alerted.display(), gate.wait());
+    let first = fleet.shell(&line).env("NOTIFY", hanging).start();
+    wait::until("the command", || {
+        wait::check(alerted.exists(), first.facts())
+    });
     let second = fleet.shell(&format!("dblock {ALERT} --name ops")).start();
     first.signal(SIGKILL);
     gate.open();
@@ -123,7 +125,7 @@ fn host_that_dies_while_it_tells_loses_no_message(fleet: &Fleet) {
     fleet.alert("--name ops").code(0).stdout("");
 }
 
-fn receivers_do_not_swallow_each_others_news(fleet: &Fleet) {
+fn each_recipient_gets_its_own_notifications(fleet: &Fleet) {
     fleet.fails(HOURLY);
     let typed = format!("script -qec 'dblock {ALERT}' /dev/null");
     for line in [
@@ -134,8 +136,8 @@ fn receivers_do_not_swallow_each_others_news(fleet: &Fleet) {
         format!("dblock {ALERT} --command 'cat -' 2>&1"),
         "dblock alert --match $K".to_owned(),
     ] {
-        let told = fleet.shell(&line).run().code(0);
-        assert!(told.text().contains("FAILING"), "{line}: {told:?}");
+        let alerted = fleet.shell(&line).run().code(0);
+        assert!(alerted.text().contains("FAILING"), "{line}: {alerted:?}");
         fleet.shell(&line).run().code(0).stdout("");
     }
     fleet.dblock("alert --match other-$K").code(0).stdout("");
@@ -147,12 +149,12 @@ fn ledger_holds_more_keys_than_one_row(fleet: &Fleet) {
         fleet.shell(&script).run();
     };
     for_each("run --every 1h --key $K-$n false");
-    assert_eq!(fleet.news().matches("FAILING").count(), 25);
+    assert_eq!(fleet.notifications().matches("FAILING").count(), 25);
     fleet.dblock("gc").code(0);
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
     for_each("retire $K-$n");
-    assert_eq!(fleet.news().matches("RECOVERED").count(), 25);
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications().matches("RECOVERED").count(), 25);
+    assert_eq!(fleet.notifications(), "");
 }
 
 #[test]
@@ -160,33 +162,33 @@ fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
     let fleet = Fleet::embedded();
     let fail = "sh -c 'for n in $(seq 45); do dblock run --every 1h --key $K-$n false; done'";
     fleet.shell(fail).run();
-    let (told, limit) = (fleet.store.file("told"), fleet.store.file("limit"));
+    let (alerted, limit) = (fleet.store.file("alerted"), fleet.store.file("limit"));
     // Like a rate limit, it takes one message at each start.
-    let tell = format!(
+    let notify = format!(
         "mkdir {} 2>/dev/null && grep -c FAILING >>{}",
         limit.display(),
-        told.display()
+        alerted.display()
     );
     for status in [69, 69, 0] {
-        let alert = fleet.shell(&format!("dblock {ALERT} --name ops --command \"$TELL\""));
-        alert.env("TELL", &tell).run().code(status);
+        let alert = fleet.shell(&format!("dblock {ALERT} --name ops --command \"$NOTIFY\""));
+        alert.env("NOTIFY", &notify).run().code(status);
         fs::remove_dir(&limit).expect("a message");
     }
-    assert_eq!(fs::read_to_string(told).expect("a file"), "20\n20\n5\n");
+    assert_eq!(fs::read_to_string(alerted).expect("a file"), "20\n20\n5\n");
     fleet.alert("--name ops").code(0).stdout("");
 }
 
-fn a_job_that_fails_on_and_off_is_one_trouble(fleet: &Fleet) {
-    let mut told = Vec::new();
+fn a_flapping_job_is_one_incident(fleet: &Fleet) {
+    let mut alerted = Vec::new();
     for _ in 0..3 {
         fleet.fails(HOURLY);
-        told.extend(fleet.changes());
+        alerted.extend(fleet.changes());
         // Without --every, the success leaves the due time open for the next failure.
         assert!(fleet.runs(""));
-        told.extend(fleet.changes());
+        alerted.extend(fleet.changes());
     }
     assert_eq!(
-        told,
+        alerted,
         ["trouble critical", "recovered info", "trouble critical"]
     );
     fleet.dblock("retire $K").code(0);
@@ -196,13 +198,13 @@ fn a_job_that_fails_on_and_off_is_one_trouble(fleet: &Fleet) {
 fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
     let retire = |diagnosis: &str| {
         wait::until("the trouble", || {
-            let news = fleet.news();
-            wait::check(news.contains(diagnosis), news)
+            let notifications = fleet.notifications();
+            wait::check(notifications.contains(diagnosis), notifications)
         });
         fleet.dblock("retire $K").code(0).quiet();
         assert!(
             fleet
-                .news()
+                .notifications()
                 .contains(&format!("RECOVERED from {diagnosis}"))
         );
         let status = fleet.dblock("status --match $K");
@@ -221,33 +223,33 @@ fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
     retire("HOST DIED");
 }
 
-fn a_failure_that_is_mended_within_a_long_grace_is_not_told(fleet: &Fleet) {
+fn a_failure_that_is_mended_within_a_long_grace_is_not_reported(fleet: &Fleet) {
     let line = "--every '*/5 * * * *' --grace 10m";
     assert!(fleet.at("01-04 02:00").runs(line));
     fleet.at("01-04 02:05").fails(line);
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
     assert!(fleet.at("01-04 02:10").runs(line));
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
     assert!(!fleet.dblock("status").text().contains("MISSED"));
 
     for minute in [15, 20, 25] {
         fleet.at(&format!("01-04 02:{minute}")).fails(line);
     }
-    assert!(fleet.at("01-04 02:26").news().contains("FAILING"));
+    assert!(fleet.at("01-04 02:26").notifications().contains("FAILING"));
 }
 
 fn maintenance_is_two_messages_that_page_nobody(fleet: &Fleet) {
     assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
     fleet.at("01-04 20:00").dblock("block $K --for 62h").code(0);
-    let mut told = Vec::from(["01-05 04:00", "01-06 12:00"].map(|at| fleet.at(at).changes()));
+    let mut alerted = Vec::from(["01-05 04:00", "01-06 12:00"].map(|at| fleet.at(at).changes()));
     // The job stays overdue until its next run.
     fleet.dblock("unblock $K").code(0);
-    told.push(fleet.at("01-06 23:00").changes());
+    alerted.push(fleet.at("01-06 23:00").changes());
     fleet.dblock("status --check").code(2);
     assert!(fleet.at("01-07 02:00").runs(NIGHTLY));
-    told.push(fleet.changes());
+    alerted.push(fleet.changes());
     let end = vec!["recovered info", "missed info"];
-    assert_eq!(told, [vec!["trouble info"], vec![], vec![], end]);
+    assert_eq!(alerted, [vec!["trouble info"], vec![], vec![], end]);
 }
 
 fn the_metric_has_the_severity_that_is_reported(fleet: &Fleet) {
@@ -271,7 +273,7 @@ fn the_metric_has_the_severity_that_is_reported(fleet: &Fleet) {
     assert_severity(&["trouble critical"], 3);
 }
 
-fn no_miss_is_told_again_after_gc(fleet: &Fleet) {
+fn no_miss_is_reported_again_after_gc(fleet: &Fleet) {
     let monthly = "--every '0 2 1 * *'";
     assert!(fleet.at("01-01 02:00").runs(monthly));
     assert!(fleet.at("03-01 02:00").runs(monthly));
@@ -284,16 +286,26 @@ fn no_miss_is_told_again_after_gc(fleet: &Fleet) {
     assert_eq!(fleet.changes(), ["trouble critical"]);
 }
 
-fn reminder_comes_after_a_day_and_a_healed_miss_is_told(fleet: &Fleet) {
+fn reminder_comes_after_a_day_and_a_healed_miss_is_reported(fleet: &Fleet) {
     assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
-    assert!(fleet.at("01-05 04:00").news().contains("NOT TRIED"));
-    assert_eq!(fleet.at("01-06 03:30").news(), "");
-    assert!(fleet.at("01-06 04:30").news().starts_with("Reminder: "));
-    assert!(fleet.at("01-07 02:00").runs(NIGHTLY));
-    let news = fleet.news();
     assert!(
-        news.contains("RECOVERED") && news.contains("at 2 due times"),
-        "{news}"
+        fleet
+            .at("01-05 04:00")
+            .notifications()
+            .contains("NOT TRIED")
+    );
+    assert_eq!(fleet.at("01-06 03:30").notifications(), "");
+    assert!(
+        fleet
+            .at("01-06 04:30")
+            .notifications()
+            .starts_with("Reminder: ")
+    );
+    assert!(fleet.at("01-07 02:00").runs(NIGHTLY));
+    let notifications = fleet.notifications();
+    assert!(
+        notifications.contains("RECOVERED") && notifications.contains("at 2 due times"),
+        "{notifications}"
     );
 
     // Two gaps begin and end unseen.
@@ -301,12 +313,12 @@ fn reminder_comes_after_a_day_and_a_healed_miss_is_told(fleet: &Fleet) {
         assert!(fleet.at(&format!("{day} 02:00")).runs(NIGHTLY));
     }
     assert!(fleet.dblock("status").text().contains("MISSED"));
-    let news = fleet.news();
+    let notifications = fleet.notifications();
     assert!(
-        news.contains("no success at Sun 02:00 CET, and at 1 before that"),
-        "{news}"
+        notifications.contains("no success at Sun 02:00 CET, and at 1 before that"),
+        "{notifications}"
     );
-    assert_eq!(fleet.news(), "");
+    assert_eq!(fleet.notifications(), "");
     assert!(!fleet.dblock("status").text().contains("MISSED"));
     let metrics = fleet.dblock("metrics").code(0);
     let total = format!("dblock_missed_due_times_total{{key=\"{}\"}} 4\n", fleet.key);
@@ -334,15 +346,18 @@ fn text_reaches_the_command_as_data() {
     let job = fleet.shell("dblock run --key \"$K\" --every 1h --keep-output sh -c \"$JOB\"");
     let job = job.env("JOB", "echo \"$TEXT\"; exit 3").env("TEXT", &nasty);
     job.run().code(3);
-    let tell = format!(
+    let notify = format!(
         "cat \"$DBLOCK_JSON_FILE\" >{}; echo \"$DBLOCK_SUBJECT ${{DBLOCK_URL-}}\"",
         json.display()
     );
     let alert = fleet
-        .shell("dblock alert --command \"$TELL\"")
-        .env("TELL", tell);
-    let told = alert.run().code(0).stdout("");
-    assert_eq!(told.told(), format!("dblock: {} FAILING \n", fleet.key));
+        .shell("dblock alert --command \"$NOTIFY\"")
+        .env("NOTIFY", notify);
+    let alerted = alert.run().code(0).stdout("");
+    assert_eq!(
+        alerted.stderr_text(),
+        format!("dblock: {} FAILING \n", fleet.key)
+    );
     let message: serde_json::Value =
         serde_json::from_slice(&fs::read(json).expect("a file")).expect("JSON");
     let change = &message["changes"][0];
@@ -353,7 +368,7 @@ fn text_reaches_the_command_as_data() {
 }
 
 #[test]
-fn each_host_tells_an_outage_and_its_end_once() {
+fn each_host_reports_an_outage_and_its_end_once() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
@@ -364,7 +379,7 @@ fn each_host_tells_an_outage_and_its_end_once() {
             .env("XDG_STATE_HOME", state)
             .start()
     };
-    let news = |host| start(host).wait().code(0).quiet().text().to_owned();
+    let notifications = |host| start(host).wait().code(0).quiet().text().to_owned();
 
     proxy.refuse();
     let brief = start("web-1");
@@ -382,11 +397,11 @@ fn each_host_tells_an_outage_and_its_end_once() {
         });
         host.wait().code(0).took_at_least(Duration::from_secs(60));
     }
-    assert_eq!(news("web-1"), "");
+    assert_eq!(notifications("web-1"), "");
     proxy.pass();
     for host in ["web-1", "web-2"] {
-        assert!(news(host).contains("can use the store again"));
-        assert_eq!(news(host), "");
+        assert!(notifications(host).contains("can use the store again"));
+        assert_eq!(notifications(host), "");
     }
 }
 
@@ -419,7 +434,7 @@ fn a_missing_password_file_is_an_outage_for_alerts_and_metrics() {
 }
 
 #[test]
-fn a_host_that_waits_in_vain_with_news_fails() {
+fn an_alert_with_notifications_fails_if_it_cannot_get_the_lock() {
     let fleet = Fleet::on_server();
     fleet.fails(HOURLY);
     // This is the ledger of `--name ops`, as a host holds it whose command hangs.

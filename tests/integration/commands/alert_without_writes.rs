@@ -40,7 +40,7 @@ fn hurried_alert(fleet: &Fleet) -> Dblock {
 }
 
 #[track_caller]
-fn assert_tells_once(output: Output, words: &str) {
+fn assert_notifies_once(output: Output, words: &str) {
     assert_eq!(output.text().matches(words).count(), 1, "{output:?}");
 }
 
@@ -49,7 +49,7 @@ fn assert_tells_once(output: Output, words: &str) {
 fn begin_outage(fleet: &Fleet) {
     let line = alert(fleet, "");
     fs::remove_file(fleet.store.file("config.toml")).expect("a file");
-    assert_tells_once(line.run().code(78), DOWN);
+    assert_notifies_once(line.run().code(78), DOWN);
 }
 
 #[track_caller]
@@ -60,7 +60,7 @@ fn assert_still_down(fleet: &Fleet) {
 
 #[track_caller]
 fn assert_back(fleet: &Fleet) {
-    assert_tells_once(alert(fleet, "").run().code(0).quiet(), UP);
+    assert_notifies_once(alert(fleet, "").run().code(0).quiet(), UP);
     alert(fleet, "").run().code(0).quiet().stdout("");
 }
 
@@ -70,7 +70,7 @@ fn assert_outages_end_with_a_write(fleet: &Fleet, refuse_writes: impl Fn(bool)) 
     assert!(fleet.runs("--every 1d"));
     for _ in 0..2 {
         refuse_writes(true);
-        // Without an outage, a line that has no news writes nothing.
+        // Without an outage, a line that has nothing to send writes nothing.
         alert(fleet, "").run().code(0).quiet().stdout("");
         begin_outage(fleet);
         assert_still_down(fleet);
@@ -170,7 +170,7 @@ fn an_outage_that_is_not_yet_reported_does_not_end_without_a_write() {
         wait::check(proxy.connections() > tries + 1, line.facts())
     });
     proxy.pass();
-    assert_tells_once(line.wait().code(0), DOWN);
+    assert_notifies_once(line.wait().code(0), DOWN);
     assert_still_down(&fleet);
     set_full(&server, false);
     assert_back(&fleet);

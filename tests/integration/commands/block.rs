@@ -15,7 +15,7 @@ fn cron_mails_a_block_with_an_end_once(fleet: &Fleet) {
         .code(0);
     let hosts = [(); 3].map(|()| fleet.cron("--every 10s", "true"));
     let mail = hosts
-        .map(|host| host.wait().code(75).told().to_owned())
+        .map(|host| host.wait().code(75).stderr_text().to_owned())
         .concat();
     assert_eq!(mail.lines().count(), 1, "{mail}");
     assert!(mail.contains("new disks"), "{mail}");

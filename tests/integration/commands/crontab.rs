@@ -66,7 +66,7 @@ impl Fleet<'_> {
             ),
             (
                 "stderr".to_owned(),
-                ended.iter().map(Output::told).collect(),
+                ended.iter().map(Output::stderr_text).collect(),
             ),
         ];
         files.chain(printed).collect()
@@ -326,20 +326,20 @@ fn memory_grows_only_with_the_number_of_variables() {
 
 fn declaration_names_the_jobs_that_are_gone(fleet: &Fleet) {
     let both = fleet.declare("@yearly /opt/kept\n@yearly /opt/gone\n");
-    assert!(!both.told().contains("retire"), "{both:?}");
+    assert!(!both.stderr_text().contains("retire"), "{both:?}");
     let check = fleet.dblock("status --check --match \"$K*\"").code(0);
     assert!(check.text().contains("OK"), "{check:?}");
 
     let kept = both.text().lines().next().expect("a line").to_owned() + "\n";
     let again = fleet.declare(&kept).stdout(&kept);
     let (_, retire) = again
-        .told()
+        .stderr_text()
         .split_once("if it is gone: ")
         .expect("a suggestion");
     let retire = retire.lines().next().expect("a line");
     assert!(retire.contains("-gone-"), "{retire}");
     fleet.shell(retire).run().code(0);
-    assert!(!fleet.declare(&kept).told().contains("retire"));
+    assert!(!fleet.declare(&kept).stderr_text().contains("retire"));
 }
 
 fn declared_job_is_missed_from_its_first_due_time(fleet: &Fleet) {
@@ -366,7 +366,7 @@ fn declared_job_is_missed_from_its_first_due_time(fleet: &Fleet) {
 #[test]
 fn container_needs_neither_zone_files_nor_a_private_secret() {
     let tried = Dblock::program("unshare").args(["--mount", "true"]).run();
-    if !tried.told().is_empty() {
+    if !tried.stderr_text().is_empty() {
         return skipped("a container needs a mount namespace");
     }
     let store = TestStore::on_server();

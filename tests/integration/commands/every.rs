@@ -16,7 +16,7 @@ on_every_store!(
     a_job_that_was_told_to_stop_is_run_by_the_next_host,
     a_job_whose_output_was_lost_is_run_by_the_next_host,
     timing_many_hosts_run_it_once,
-    a_run_out_of_turn_is_possible,
+    a_run_outside_the_schedule_is_possible,
     an_overdue_job_is_trouble_until_it_is_retired,
 );
 
@@ -70,10 +70,10 @@ fn a_tick_is_not_lost_with_the_host_that_runs_it(store: &TestStore) {
     }
     first.signal(SIGKILL);
     first.wait().signal(SIGKILL);
-    let told: Vec<String> = others
+    let printed: Vec<String> = others
         .map(|waiter| waiter.wait().code(0).quiet().text().to_owned())
         .into();
-    assert_eq!(told.concat(), "ran\n");
+    assert_eq!(printed.concat(), "ran\n");
 }
 
 fn a_job_that_fails_is_run_by_the_next_host(store: &TestStore) {
@@ -137,14 +137,14 @@ fn timing_many_hosts_run_it_once(store: &TestStore) {
                 .start()
         })
         .collect();
-    let told: Vec<String> = runs
+    let printed: Vec<String> = runs
         .into_iter()
         .map(|running| running.wait().code(0).quiet().text().to_owned())
         .collect();
-    assert_eq!(told.concat(), "ran\n");
+    assert_eq!(printed.concat(), "ran\n");
 }
 
-fn a_run_out_of_turn_is_possible(store: &TestStore) {
+fn a_run_outside_the_schedule_is_possible(store: &TestStore) {
     host(store, "echo ran").wait().code(0).stdout("ran\n");
     store.run("k").job("echo ran").run().code(0).stdout("ran\n");
     let skipped = store.run("j").args(["--every", "1d", "--verbose"]);
@@ -172,8 +172,8 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
     let card = dblock("status k").code(77);
     assert!(card.text().contains("overdue for 1h"), "{}", card.text());
     let check = dblock("status --check").code(2);
-    let told = "CRITICAL: \"k\" has not succeeded for 2h, due every 1h: NOT TRIED, no host has tried since ";
-    assert!(check.text().starts_with(told), "{check:?}");
+    let printed = "CRITICAL: \"k\" has not succeeded for 2h, due every 1h: NOT TRIED, no host has tried since ";
+    assert!(check.text().starts_with(printed), "{check:?}");
     assert!(check.text().ends_with(" | held=0 expired=0 overdue=1\n"));
     let metrics = dblock("metrics k").code(0);
     for line in [

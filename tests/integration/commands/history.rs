@@ -143,9 +143,9 @@ fn manual_leases_are_recorded(store: &TestStore) {
         owner.text().trim_end(),
     ];
     store.dblock().args(release).run().code(0);
-    let told = only(store, "shut");
+    let printed = only(store, "shut");
     store.dblock().args(release).run().code(77);
-    assert_eq!(only(store, "shut"), told);
+    assert_eq!(only(store, "shut"), printed);
 }
 
 fn holder_records_its_lost_lease(store: &TestStore) {

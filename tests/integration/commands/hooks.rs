@@ -20,12 +20,12 @@ on_one_store!(
 );
 
 /// Prints the variables that a hook must get, and those that it must not.
-const TELL: &str = "cat; echo no output; env | grep ^DBLOCK_ | sort >&2; exit 9";
+const PRINT_INPUT: &str = "cat; echo no output; env | grep ^DBLOCK_ | sort >&2; exit 9";
 
 fn busy_key_runs_the_hook(store: &TestStore) {
     let acquire = ["acquire", "--key", "k", "--note", "a ticket", "--ttl", "1m"];
     store.dblock().args(acquire).run().code(0);
-    let run = || store.run("k").args(["--on-busy", TELL]);
+    let run = || store.run("k").args(["--on-busy", PRINT_INPUT]);
     for busy_exit in ["75", "0", "200"] {
         let run = run().args(["--quiet", "--busy-exit", busy_exit]);
         let output = run.job("echo no").run();
@@ -64,7 +64,9 @@ fn busy_key_runs_the_hook(store: &TestStore) {
 }
 
 fn lost_lease_runs_the_hook(store: &TestStore) {
-    let run = store.run("k").args(["--ttl", "3s", "--on-lost", TELL]);
+    let run = store
+        .run("k")
+        .args(["--ttl", "3s", "--on-lost", PRINT_INPUT]);
     let mut run = run.job("echo $$; exec sleep 60").start();
     let job = run.job();
     let owner = store.row("k").owner;
@@ -83,9 +85,9 @@ fn lost_lease_runs_the_hook(store: &TestStore) {
 }
 
 fn revoked_lease_runs_the_hook(store: &TestStore) {
-    let told = "echo \"$DBLOCK_OUTCOME: $DBLOCK_REASON\" >&2; dblock status -k k";
+    let printed = "echo \"$DBLOCK_OUTCOME: $DBLOCK_REASON\" >&2; dblock status -k k";
     let run = store.run("k").args(["--ttl", "3s", "--pass-credentials"]);
-    let run = run.args(["--on-lost", told]).hold("exec sleep 60");
+    let run = run.args(["--on-lost", printed]).hold("exec sleep 60");
     let force = ["force-release", "k", "--yes", "--reason", "wrong branch"];
     store.dblock().args(force).run().code(0);
     // The lock has been released by then.
@@ -122,10 +124,10 @@ fn failure_runs_the_hook(store: &TestStore) {
     let lost = run().args(["--ttl", "3s"]).hold("exec sleep 60");
     store.steal("k");
     let lost = lost.wait().code(76);
-    assert!(!lost.told().contains("k lost:"), "{lost:?}");
+    assert!(!lost.stderr_text().contains("k lost:"), "{lost:?}");
     lost.says(&["lost\n"]);
     let busy = run().job("true").run().code(75);
-    assert!(!busy.told().contains("k busy:"), "{busy:?}");
+    assert!(!busy.stderr_text().contains("k busy:"), "{busy:?}");
     busy.says(&["busy\n"]);
 }
 
@@ -226,7 +228,7 @@ fn the_success_hook_is_also_a_setting() {
     fs::write(&file, text).expect("a file");
     for (key, said) in [("a", "own\n"), ("b", "all\n")] {
         let run = store.run(key).env("DBLOCK_CONFIG", &file);
-        assert_eq!(run.job("true").run().code(0).told(), said);
+        assert_eq!(run.job("true").run().code(0).stderr_text(), said);
     }
 }
 

@@ -15,7 +15,7 @@ use crate::support::wait;
 const QUARTERLY: &str = "--every '*/15 * * * *'";
 const NOTHING: [&str; 0] = [];
 
-/// Hosts whose lock file can be taken away and restored. Unlike with a server, the alert line does not
+/// Hosts whose lock file can be removed and restored. Unlike with a server, the alert line does not
 /// wait a minute for that.
 struct Site(Fleet<'static>);
 
@@ -51,7 +51,7 @@ impl Site {
     }
 
     /// Makes the store unusable until the next [`Self::restore`].
-    fn take_store_away(&self) {
+    fn make_store_unavailable(&self) {
         self.dump();
         for [file, _] in self.parts() {
             fs::remove_file(file).ok();
@@ -92,11 +92,11 @@ impl Site {
         changes.remove(0)
     }
 
-    /// Plays an outage that the alert line sees begin, and leaves it to tell of the end.
+    /// Plays an outage that the alert line sees begin, and leaves it to report the end.
     #[track_caller]
     fn outage(&self, before: &str, noticed: &str) {
         assert_eq!(self.kinds(before), NOTHING);
-        self.take_store_away();
+        self.make_store_unavailable();
         self.only(noticed, "store-down critical");
         self.restore();
     }
@@ -117,7 +117,7 @@ fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
         .dblock("block --match '*' --for 1h")
         .code(0);
     assert_eq!(site.kinds("01-04 10:00"), NOTHING);
-    site.take_store_away();
+    site.make_store_unavailable();
     let planned = site.only("01-04 10:05", "store-down info");
     assert_says(&planned.message, &["maintenance until"], &["doctor"]);
     assert_eq!(site.kinds("01-04 10:55"), NOTHING);
@@ -146,7 +146,7 @@ fn an_outage_pages_unless_every_job_in_use_was_blocked_with_an_end() {
 }
 
 #[test]
-fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_told_once() {
+fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_reported_once() {
     let site = Site::new();
     site.run("01-04 01:00", QUARTERLY);
     site.outage("01-04 01:01", "01-04 01:05");
@@ -166,7 +166,7 @@ fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_told
 }
 
 #[test]
-fn a_job_that_does_not_recover_from_an_outage_is_a_trouble_of_its_own() {
+fn a_job_that_does_not_recover_from_an_outage_gets_its_own_incident() {
     let site = Site::new();
     site.run("01-04 01:00", QUARTERLY);
     site.outage("01-04 01:01", "01-04 01:05");
@@ -316,7 +316,7 @@ fn end_of_outage_after(change_to_lease: &str, command: &str) -> String {
     site.0.store.query(&format!(
         "UPDATE dblock_lock SET kind='run', {change_to_lease} WHERE lock_key='plain'"
     ));
-    site.take_store_away();
+    site.make_store_unavailable();
     site.only("01-04 01:05", "store-down critical");
     site.restore();
     site.0.at("01-04 01:20").dblock(command).code(0);
@@ -338,17 +338,17 @@ fn the_end_of_an_outage_calls_no_run_stopped_that_may_yet_renew_its_lease() {
 }
 
 #[test]
-fn retire_shows_missed_due_times_that_no_alert_has_told_of() {
-    for is_told in [false, true] {
+fn retire_shows_missed_due_times_that_no_alert_has_reported() {
+    for is_reported in [false, true] {
         let site = Site::new();
         site.run("01-04 02:00", NIGHTLY);
         site.run("01-06 02:00", NIGHTLY);
-        if is_told {
+        if is_reported {
             site.only("01-06 02:05", "missed warning job");
         }
         let retired = site.0.dblock("retire job --verbose").code(0);
         let is_shown = retired.stderr.contains("had no success at Tue 02:00");
-        assert_eq!(is_shown, !is_told, "{retired:?}");
+        assert_eq!(is_shown, !is_reported, "{retired:?}");
     }
 }
 
@@ -370,7 +370,7 @@ fn a_block_after_a_restore_does_not_hide_the_warning() {
 }
 
 #[test]
-fn a_monthly_run_that_a_block_has_cost_is_told_when_the_block_ends() {
+fn a_monthly_run_that_a_block_has_cost_is_reported_when_the_block_ends() {
     let site = Site::new();
     site.run("01-01 06:00", "--every '0 6 1 * *'");
     site.0.at("01-31 12:00").dblock("block $K --for 4d").code(0);
@@ -402,7 +402,7 @@ fn a_run_that_hangs_after_an_outage_is_not_excused_for_ever() {
 }
 
 #[test]
-fn a_lease_in_the_backup_is_no_dead_host() {
+fn a_restored_lease_is_not_reported_as_a_dead_host() {
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.0.dblock("acquire --key plain --ttl 1s").code(0);
@@ -439,7 +439,7 @@ fn a_restore_hides_no_later_trouble() {
 }
 
 #[test]
-fn due_times_that_only_seem_missed_after_a_restore_are_told_as_that() {
+fn the_alert_says_that_due_times_may_only_seem_missed_after_a_restore() {
     let site = restored_site();
     site.run("01-06 02:00", NIGHTLY);
     let missed = site.only("01-06 02:05", "missed warning job");
@@ -473,8 +473,8 @@ fn cron_mails_an_outage_once_a_day_for_each_job_and_host() {
             "dblock run --key {key} --every '* * * * *' --wait 3s --connect-timeout 1s --on-failure 'echo hook' true"
         );
         let output = fleet.at(time).shell_on(host, &line).run().code(69);
-        assert!(output.told().ends_with("hook\n"), "{output:?}");
-        output.told().contains("did not run here")
+        assert!(output.stderr_text().ends_with("hook\n"), "{output:?}");
+        output.stderr_text().contains("did not run here")
     };
     proxy.refuse();
     assert!(is_mailed("01-04 02:00", "web-1", "a"));
@@ -508,7 +508,7 @@ fn cron_mails_a_hung_job_once_a_day_from_one_host() {
     let mails = |time| {
         let hosts = [(); 3].map(|()| fleet.at(time).cron(line, "true"));
         hosts
-            .map(|host| host.wait().code(75).told().lines().count())
+            .map(|host| host.wait().code(75).stderr_text().lines().count())
             .iter()
             .sum::<usize>()
     };
@@ -525,7 +525,7 @@ fn a_weekly_line_with_an_interval_of_two_weeks_is_a_mismatch() {
     let clock = FalseClock::new();
     let server = Server::start_under(&clock, "UTC");
     let fleet = Fleet::under(clock, TestStore::on(&server));
-    let mut told = Vec::new();
+    let mut printed = Vec::new();
     for monday in [
         "01-04 09:00",
         "01-11 09:01",
@@ -534,19 +534,19 @@ fn a_weekly_line_with_an_interval_of_two_weeks_is_a_mismatch() {
         "02-01 09:04",
     ] {
         assert!(ran(fleet.at(monday).cron("--every 14d", "echo ran")));
-        told.push(fleet.alerts().concat());
+        printed.push(fleet.alerts().concat());
     }
-    assert_eq!(told[..3], [""; 3]);
+    assert_eq!(printed[..3], [""; 3]);
     assert_says(
-        &told[3],
+        &printed[3],
         &["trouble warning MISMATCH", "more often than every 14d"],
         &[],
     );
-    assert_says(&told[4], &["reminder warning"], &[]);
+    assert_says(&printed[4], &["reminder warning"], &[]);
 }
 
 #[test]
-fn a_second_command_under_a_monthly_key_is_told_at_once() {
+fn a_second_command_under_a_monthly_key_is_reported_at_once() {
     let fleet = Fleet::embedded();
     let bill = |tenant| {
         fleet

@@ -19,7 +19,7 @@ use crate::support::wait;
 on_every_fleet!(
     each_ending_leads_to_what_the_manual_says,
     a_second_interruption_uses_up_a_try,
-    a_second_start_under_tries_is_told_once,
+    a_second_start_under_tries_is_reported_once,
     an_interrupted_only_run_is_critical,
 );
 
@@ -155,8 +155,8 @@ fn a_second_interruption_uses_up_a_try(fleet: &Fleet) {
     fleet.cron(&options, "echo ran").wait().code(75).stdout("");
 }
 
-fn a_second_start_under_tries_is_told_once(fleet: &Fleet) {
-    for (tries, is_told) in [("", false), ("--tries 1", true)] {
+fn a_second_start_under_tries_is_reported_once(fleet: &Fleet) {
+    for (tries, is_reported) in [("", false), ("--tries 1", true)] {
         let options = format!("{} {tries}", due_half_a_day_ago());
         let fleet = Fleet::at_url(fleet.url.clone());
         stop(running(&fleet, &options, ENDLESS), SIGTERM);
@@ -169,19 +169,19 @@ fn a_second_start_under_tries_is_told_once(fleet: &Fleet) {
             card.text().contains("and started again on web-2"),
             "{card:?}"
         );
-        let told = fleet.alerts();
-        if is_told {
-            assert_eq!(told.len(), 2, "{told:?}");
+        let printed = fleet.alerts();
+        if is_reported {
+            assert_eq!(printed.len(), 2, "{printed:?}");
             assert!(
-                told[0].starts_with("trouble warning RESTARTED. The run due at"),
-                "{told:?}"
+                printed[0].starts_with("trouble warning RESTARTED. The run due at"),
+                "{printed:?}"
             );
             assert!(
-                told[1].starts_with("recovered info RECOVERED from RESTARTED. It succeeded"),
-                "{told:?}"
+                printed[1].starts_with("recovered info RECOVERED from RESTARTED. It succeeded"),
+                "{printed:?}"
             );
         } else {
-            assert_eq!(told, [""; 0]);
+            assert_eq!(printed, [""; 0]);
         }
         assert_eq!(fleet.alerts(), [""; 0]);
     }
@@ -196,10 +196,10 @@ fn an_interrupted_only_run_is_critical(fleet: &Fleet) {
     stop(first, SIGKILL);
     second.wait().code(75).stdout("");
 
-    let told = fleet.alerts();
+    let printed = fleet.alerts();
     assert!(
-        matches!(&told[..], [one] if one.starts_with("trouble critical")),
-        "{told:?}"
+        matches!(&printed[..], [one] if one.starts_with("trouble critical")),
+        "{printed:?}"
     );
     let card = fleet.dblock("status $K");
     assert!(
@@ -265,9 +265,9 @@ fn a_kill_at_any_statement_never_gives_two_starts(store: &TestStore<'_>) {
             fleet.cron(&options, &job).wait();
         }
         let starts = fs::read_to_string(log).unwrap_or_default().len();
-        // Whether it failed or never began, somebody hears of it.
-        let told = fleet.alerts().concat();
-        assert!(told.starts_with("trouble critical"), "{told}");
+        // Whether it failed or never began, somebody is notified.
+        let printed = fleet.alerts().concat();
+        assert!(printed.starts_with("trouble critical"), "{printed}");
         starts
     };
     let starts = thread::scope(|scope| {
@@ -424,10 +424,10 @@ fn a_slow_run_is_judged_by_its_timeout_and_its_grace() {
         ("01-05 07:00", "trouble warning STUCK"),
         ("01-05 08:05", "trouble critical STUCK"),
     ] {
-        let told = fleet.at(time).alerts();
+        let printed = fleet.at(time).alerts();
         assert!(
-            matches!(&told[..], [one] if one.starts_with(words)),
-            "{told:?}"
+            matches!(&printed[..], [one] if one.starts_with(words)),
+            "{printed:?}"
         );
     }
     stop(slow, SIGTERM);
@@ -475,10 +475,10 @@ fn runs_that_were_stopped_are_no_failures() {
                 signal,
             );
         }
-        let told = fleet.alerts();
+        let printed = fleet.alerts();
         assert!(
-            matches!(&told[..], [one] if one.starts_with("trouble warning FAILING") && one.contains("2 runs were stopped")),
-            "{told:?}"
+            matches!(&printed[..], [one] if one.starts_with("trouble warning FAILING") && one.contains("2 runs were stopped")),
+            "{printed:?}"
         );
         let report = fs::read_to_string(report).expect("a report");
         let report: serde_json::Value = serde_json::from_str(&report).expect("JSON");

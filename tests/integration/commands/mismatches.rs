@@ -19,9 +19,9 @@ on_every_fleet!(
     hosts_with_their_own_minutes_disagree_until_they_get_a_grace,
     hosts_in_three_zones_disagree,
     start_just_before_its_time_counts_for_it,
-    start_out_of_turn_says_what_served_it,
+    start_outside_the_schedule_says_what_served_it,
     job_that_takes_hosts_down_runs_out_of_tries,
-    job_and_hook_are_told_their_due_times,
+    job_and_hook_get_their_due_times,
     first_start_of_a_key_finds_no_fault_with_a_right_clock,
 );
 
@@ -244,7 +244,7 @@ fn start_just_before_its_time_counts_for_it(fleet: &Fleet) {
     assert!(!fleet.at("01-06 02:00").runs(NIGHTLY));
 }
 
-fn start_out_of_turn_says_what_served_it(fleet: &Fleet) {
+fn start_outside_the_schedule_says_what_served_it(fleet: &Fleet) {
     assert!(fleet.at("01-05 02:00").runs(NIGHTLY));
     // A line that catches up at boot says how late that may be.
     assert!(
@@ -276,21 +276,21 @@ fn job_that_takes_hosts_down_runs_out_of_tries(fleet: &Fleet) {
     assert!(fleet.at("01-06 02:00").runs(&line));
 }
 
-fn job_and_hook_are_told_their_due_times(fleet: &Fleet) {
-    let (tell, report) = (
+fn job_and_hook_get_their_due_times(fleet: &Fleet) {
+    let (print_times, report) = (
         "echo \"$DBLOCK_DUE,$DBLOCK_LAST_DUE\"",
         fleet.store.file("report"),
     );
     let line = format!("--every '30 23 * * *' --report {}", report.display());
-    let first = fleet.at("03-26 23:30").cron(&line, tell).wait();
+    let first = fleet.at("03-26 23:30").cron(&line, print_times).wait();
     first.code(0).stdout("2021-03-26T23:30:00+01:00,\n");
 
     // After a missed night, and after midnight.
     let times = "2021-03-28T23:30:00+02:00,2021-03-26T23:30:00+01:00";
-    let with_hook = format!("{line} --on-failure '{tell} >&2'");
+    let with_hook = format!("{line} --on-failure '{print_times} >&2'");
     let failed = fleet.at("03-29 00:10+02").cron(&with_hook, "exit 3").wait();
     failed.code(3).says(&[times]);
-    let second = fleet.cron(&line, tell).wait();
+    let second = fleet.cron(&line, print_times).wait();
     second.code(0).stdout(format!("{times}\n"));
     let report = std::fs::read(report).expect("a report");
     let report: serde_json::Value = serde_json::from_slice(&report).expect("JSON");
@@ -408,8 +408,8 @@ fn wrong_clock_is_named_and_stops_no_other_host() {
     assert!(right.at("01-05 10:10").runs(line));
     right.check_says(1, &["the clock of", "ahead of the store's"]);
     assert!(right.at("01-05 10:15").runs(line));
-    let told = wrong("01-05 16:15").stdout("");
-    told.one_line(&["the clock of", "ahead of the store's"]);
+    let printed = wrong("01-05 16:15").stdout("");
+    printed.one_line(&["the clock of", "ahead of the store's"]);
     assert!(right.at("01-05 16:05").runs(line));
 }
 
@@ -421,8 +421,8 @@ fn schema_in_the_url_separates_no_jobs() {
     fleet.url = format!("{url}{separator}schema=staging");
     assert!(fleet.runs("--every 1d"));
     fleet.url = format!("{url}{separator}currentSchema=production");
-    let told = fleet.dropped("--every 1d");
-    told.one_line(&["two different jobs", "schema staging", "schema production"]);
+    let printed = fleet.dropped("--every 1d");
+    printed.one_line(&["two different jobs", "schema staging", "schema production"]);
 }
 
 #[test]

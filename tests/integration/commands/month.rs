@@ -231,7 +231,7 @@ impl Month<'_> {
         self.expect(&[&["trouble info sync"][..], &down, &up, &end].concat());
     }
 
-    fn the_database_is_away_for_two_hours(&mut self, server: &Server) {
+    fn the_database_is_unavailable_for_two_hours(&mut self, server: &Server) {
         self.play_until("15 10:01").alert();
         server.kill();
         self.at("15 10:05").alert();
@@ -326,7 +326,7 @@ fn each_event_of_an_ordinary_month_causes_the_messages_that_are_wanted() {
     month.the_report_fails_and_is_run_by_hand();
     month.the_database_is_upgraded(&server);
     month.play_until("13 12:00").hosts.pop();
-    month.the_database_is_away_for_two_hours(&server);
+    month.the_database_is_unavailable_for_two_hours(&server);
     month.the_cleanup_is_moved_to_saturday();
     month.the_database_is_restored(&server);
     month.play_until("24 12:05").has_sync = false;

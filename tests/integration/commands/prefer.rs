@@ -58,7 +58,7 @@ fn a_preference_delays_neither_a_person_nor_a_job_without_a_schedule() {
             .wait()
             .code(0)
             .stdout("web-2\n");
-        assert!(!output.told().contains("go first"), "{output:?}");
+        assert!(!output.stderr_text().contains("go first"), "{output:?}");
     }
 }
 
@@ -72,7 +72,7 @@ fn the_variable_overrides_the_settings() {
         start(&fleet, "web-2", variable, &options)
             .wait()
             .code(0)
-            .told()
+            .stderr_text()
             .contains("go first")
     };
     assert_eq!([waits("a", ""), waits("b", "web-2")], [true, false]);

@@ -14,7 +14,7 @@ on_fleets_with_one_clock!(
     hosts_that_wait_behind_a_block_run_nothing,
     an_interval_keeps_its_due_times,
     a_due_time_that_may_yet_be_run_is_left_alone,
-    missed_due_times_are_not_told_afterwards,
+    missed_due_times_are_not_reported_afterwards,
 );
 
 const RESOLVE: &str = "resolve $K --reason 'done by hand'";
@@ -40,11 +40,11 @@ fn a_failure_ends_and_its_due_time_is_not_run_again(fleet: &Fleet) {
         .code(0)
         .one_line(&["is resolved; it is due again at"]);
     fleet.dblock("status --check $K").code(0);
-    let told = fleet.alerts().concat();
+    let printed = fleet.alerts().concat();
     assert!(
-        told.starts_with("recovered info RECOVERED from FAILING. It was resolved by ")
-            && told.ends_with(": done by hand"),
-        "{told}"
+        printed.starts_with("recovered info RECOVERED from FAILING. It was resolved by ")
+            && printed.ends_with(": done by hand"),
+        "{printed}"
     );
     let card = fleet.dblock("status $K");
     assert!(
@@ -141,7 +141,7 @@ fn a_due_time_that_may_yet_be_run_is_left_alone(fleet: &Fleet) {
     assert!(fleet.runs(NIGHTLY));
 }
 
-fn missed_due_times_are_not_told_afterwards(fleet: &Fleet) {
+fn missed_due_times_are_not_reported_afterwards(fleet: &Fleet) {
     for time in ["01-04 02:00", "01-06 02:00"] {
         assert!(fleet.at(time).runs(NIGHTLY));
     }

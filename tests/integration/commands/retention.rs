@@ -249,15 +249,15 @@ fn doctor_says_if_runs_ignore_history_keep() {
 }
 
 #[test]
-fn config_show_tells_a_person_when_runs_ignore_history_keep() {
+fn config_show_says_when_runs_ignore_history_keep() {
     let store = TestStore::embedded();
-    for (keep, is_told) in [("90d", true), ("forever", false)] {
+    for (keep, is_reported) in [("90d", true), ("forever", false)] {
         let call = configured(&store, &format!("history-keep = '{keep}'"));
         call.args(["config", "show"]).run().code(0).quiet();
         let mut terminal = Terminal::with(&store, DASH);
         let file = store.file("config.toml");
         let shown = terminal.command(&format!("dblock config show --config {}", file.display()));
-        assert_eq!(shown.contains("--trim-history"), is_told, "{shown}");
+        assert_eq!(shown.contains("--trim-history"), is_reported, "{shown}");
         terminal.exit();
     }
 }

@@ -713,6 +713,9 @@ fn a_value_behind_a_switch_is_pointed_out() {
     }
     for words in ["-q on", "-q -- on foo", "-q ./on foo"] {
         let missing = run(words).code(127);
-        assert!(!missing.told().contains("takes no value"), "{missing:?}");
+        assert!(
+            !missing.stderr_text().contains("takes no value"),
+            "{missing:?}"
+        );
     }
 }

@@ -84,10 +84,10 @@ fn each_due_time_has_one_run(fleet: &Fleet) {
 fn manual_run_keeps_scheduled_run(fleet: &Fleet) {
     assert_eq!(fleet.at("01-07 15:00").typed(NIGHTLY), "ran");
     assert!(fleet.at("01-08 02:00").runs(NIGHTLY));
-    let told = fleet.at("01-08 09:00").typed(NIGHTLY);
+    let printed = fleet.at("01-08 09:00").typed(NIGHTLY);
     assert!(
-        told.ends_with("due again at Sat 02:00 CET; leave out --every to run it now"),
-        "{told}"
+        printed.ends_with("due again at Sat 02:00 CET; leave out --every to run it now"),
+        "{printed}"
     );
     assert_eq!(fleet.typed(""), "ran");
     let catching_up = format!("{NIGHTLY} --grace 1d");
@@ -198,7 +198,7 @@ fn hosts_outside_the_queue_take_over_too(fleet: &Fleet) {
 }
 
 #[test]
-fn hosts_wait_for_a_store_that_is_away() {
+fn hosts_wait_for_a_store_that_is_unavailable() {
     for mut fleet in [
         Fleet::on(TestStore::on_one_server()),
         Fleet::postgres(),
@@ -231,7 +231,7 @@ fn hosts_wait_for_a_store_that_is_away() {
 }
 
 #[test]
-fn a_store_that_stays_away_costs_one_line() {
+fn a_store_that_stays_unavailable_costs_one_line() {
     let fleet = Fleet::at_url(format!("mysql://jobs@127.0.0.1:{}/ops", free_port()));
     let host = fleet
         .at("01-08 02:00:45")
@@ -337,10 +337,10 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
     assert_eq!(fleet.at("01-11 15:00").typed("--every 1d"), "ran");
     assert!(!fleet.at("01-11 15:01").runs("--every 1d"));
     assert!(fleet.at("01-12 02:00").runs("--every 1d"));
-    let told = fleet.at("01-12 09:00").typed("--every 1d");
+    let printed = fleet.at("01-12 09:00").typed("--every 1d");
     assert!(
-        told.contains("again at Wed 02:00 CET (a start after 14:00 CET runs it)"),
-        "{told}"
+        printed.contains("again at Wed 02:00 CET (a start after 14:00 CET runs it)"),
+        "{printed}"
     );
 
     fleet

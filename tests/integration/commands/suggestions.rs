@@ -83,7 +83,7 @@ fn block_says_when_no_job_has_the_key() {
     let block = |key| store.dblock().args(["block", key]).run().code(0);
     block("etl-ordres").one_line(&["unknown", "did you mean etl-orders?"]);
     block("etl-*").one_line(&["unknown", "needs --match"]);
-    assert!(!block("etl-orders").told().contains("unknown"));
+    assert!(!block("etl-orders").stderr_text().contains("unknown"));
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn commands_name_the_near_key_for_an_unknown_one() {
         call("report").one_line(&["did you mean shop-report-5a"]);
         call("db").one_line(&["did you mean db-0c1d?"]);
         for key in ["shop-report-5a19", "unrelated"] {
-            assert!(!call(key).told().contains("did you mean"), "{key}");
+            assert!(!call(key).stderr_text().contains("did you mean"), "{key}");
         }
     }
     let history = |words: &[&str]| {

@@ -131,7 +131,7 @@ fn untested(cases: &[Case], results: &[Comparison<'_>]) -> Vec<String> {
     cases.iter().filter_map(complaint).collect()
 }
 
-fn tell_size(cases: &[Case], results: &[Comparison<'_>]) {
+fn print_size(cases: &[Case], results: &[Comparison<'_>]) {
     let errors = cases.iter().filter(|case| case.is_error).count();
     let mut lines = vec![format!(
         "\ncorpus: {} cases, {errors} of them deliberate errors",
@@ -175,7 +175,7 @@ fn every_difference_is_listed() {
             verdict,
         }
     });
-    tell_size(&cases, &results);
+    print_size(&cases, &results);
 
     let mut problems = untested(&cases, &results);
     problems.extend(results.iter().filter_map(|result| match &result.verdict {

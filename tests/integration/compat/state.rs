@@ -53,24 +53,24 @@ pub(super) fn a_declared_job_is_known_to_be_gone(pairing: Pairing) {
         };
         declare(first, &[SYNC, REPORT].concat());
         let shorter = declare(second, SYNC);
-        let told = shorter.told();
-        assert!(told.contains("\"report-"), "{shorter:?}");
-        assert!(!told.contains("\"sync-"), "{shorter:?}");
+        let printed = shorter.stderr_text();
+        assert!(printed.contains("\"report-"), "{shorter:?}");
+        assert!(!printed.contains("\"sync-"), "{shorter:?}");
     });
 }
 
-pub(super) fn an_alert_is_told_once(pairing: Pairing) {
+pub(super) fn an_alert_is_sent_once(pairing: Pairing) {
     pairing.both_ways(|first, second| {
-        let assert_tells = |host: &Host, words: &str| {
+        let assert_notifies = |host: &Host, words: &str| {
             let message = host.ok("alert");
             assert!(message.text().contains(words), "{message:?}");
         };
         first.call("run -k k --every 1h false").run().code(1);
-        assert_tells(first, "FAILING");
+        assert_notifies(first, "FAILING");
         second.ok("alert").stdout("").quiet();
 
         second.assert_runs("-k k --every 1h");
-        assert_tells(second, "RECOVERED from FAILING");
+        assert_notifies(second, "RECOVERED from FAILING");
         first.ok("alert").stdout("").quiet();
     });
 }
@@ -143,35 +143,36 @@ pub(super) fn cancelled_runs_cause_no_contradictions(pairing: Pairing) {
             run.job();
             run
         };
-        let told = || [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
+        let printed =
+            || [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
         for round in 0..4 {
             let run = start();
-            assert!(!told().concat().contains("RECOVERED"));
+            assert!(!printed().concat().contains("RECOVERED"));
             run.signal(SIGTERM);
             run.wait();
-            let told = told();
-            assert_eq!(told[0].contains("FAILING"), round == 1, "{told:?}");
-            assert_eq!(told[2..], ["", ""]);
+            let printed = printed();
+            assert_eq!(printed[0].contains("FAILING"), round == 1, "{printed:?}");
+            assert_eq!(printed[2..], ["", ""]);
         }
     });
 }
 
-/// Whoever comes first tells a change, or leaves it to the other. Neither takes it back.
+/// Whoever comes first reports a change, or leaves it to the other. Neither takes it back.
 pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
     let changes = [("--every 1h false", "k: FAILING"), ("true", "k: RECOVERED")];
-    // Version 0.2.1 tells every change. Later ones fall silent once the trouble has come back.
-    let told_changes = if pairing.release == "c54d5ca" { 6 } else { 3 };
+    // Version 0.2.1 reports every change. Later ones fall silent once the trouble has come back.
+    let notified_changes = if pairing.release == "c54d5ca" { 6 } else { 3 };
     pairing.both_ways(|first, second| {
         for (number, (job, words)) in changes.iter().cycle().take(6).enumerate() {
             first.call(&format!("run -k k {job}")).run();
-            let told =
+            let printed =
                 [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
-            let messages = Vec::from_iter(told.iter().filter(|text| !text.is_empty()));
-            let expected = usize::from(number < told_changes);
-            assert_eq!(messages.len(), expected, "{told:?}");
+            let messages = Vec::from_iter(printed.iter().filter(|text| !text.is_empty()));
+            let expected = usize::from(number < notified_changes);
+            assert_eq!(messages.len(), expected, "{printed:?}");
             assert!(
                 messages.iter().all(|text| text.starts_with(words)),
-                "{told:?}"
+                "{printed:?}"
             );
         }
     });

@@ -67,7 +67,7 @@ fn doubtful_urls_are_refused_without_their_password() {
         ("sqlite::memory:", "absolute path"),
     ] {
         let refused = show(url).run().code(78).one_line(&[cause]);
-        assert!(!refused.told().contains("s3cret"), "{url}");
+        assert!(!refused.stderr_text().contains("s3cret"), "{url}");
     }
 }
 
@@ -199,7 +199,7 @@ fn doubtful_urls_keep_their_meaning_and_get_advice() {
     ] {
         let shown = show(url).run().code(0).one_line(&[advice]);
         assert!(shown.text().contains(meaning), "{}", shown.text());
-        assert!(!shown.told().contains("s3cret"), "{url}");
+        assert!(!shown.stderr_text().contains("s3cret"), "{url}");
     }
 }
 

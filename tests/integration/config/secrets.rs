@@ -114,10 +114,10 @@ fn what_an_earlier_version_has_stored_is_masked_when_it_is_shown() {
         .dblock()
         .args(["acquire", "-k", "held", "--wait", "1s"]);
     let refused = waiter.run().code(75);
-    assert!(!refused.told().contains(SECRET), "{refused:?}");
+    assert!(!refused.stderr_text().contains(SECRET), "{refused:?}");
     let skipped = store.run("held").args(["--on-busy", "env >&2"]).job("true");
     let skipped = skipped.run().code(75).says(&["token=***"]);
-    assert!(!skipped.told().contains(SECRET), "{skipped:?}");
+    assert!(!skipped.stderr_text().contains(SECRET), "{skipped:?}");
     assert_nothing_shows_the_secret(&store, &["failed".to_owned()]);
     let card = store.dblock().args(["status", "held"]).run();
     assert!(card.text().contains("token=***"), "{card:?}");
@@ -131,7 +131,7 @@ fn a_command_line_that_is_mistaken_for_a_program_is_masked_too() {
     for program in ["curl h/?token=", "mysqldump db -p", "SSHPASS="] {
         let run = store.run("k").arg("--").arg(format!("{program}{SECRET}"));
         let output = run.run().code(127).says(&["command not found", "***"]);
-        assert!(!output.told().contains(SECRET), "{output:?}");
+        assert!(!output.stderr_text().contains(SECRET), "{output:?}");
     }
     let rows = format!("{:?}", store.query("SELECT * FROM dblock_history"));
     assert!(!rows.contains(SECRET), "{rows}");
@@ -159,7 +159,7 @@ fn the_conversion_of_a_crontab_repeats_no_secret_in_a_key_or_a_message() {
     let converted = store.shell(&filter).run().code(0);
     // Version 0.2.1 made one of the secrets part of a key, and the warning has to name that key.
     let leaks = converted
-        .told()
+        .stderr_text()
         .lines()
         .filter(|line| line.contains(SECRET));
     let leaks = Vec::from_iter(leaks);

@@ -72,10 +72,10 @@ fn timing_detached_process_is_killed_on_a_loss(store: &TestStore) {
 
 fn detached_process_gets_the_stop_signal(store: &TestStore) {
     let processes = MarkedProcesses::new();
-    let heard = store.file("heard");
+    let received = store.file("heard");
     let listener = format!(
         "trap 'echo heard >>{}; exit' TERM; echo $$; while :; do sleep 0.05; done",
-        quoted(heard.to_str().expect("the path is UTF-8"))
+        quoted(received.to_str().expect("the path is UTF-8"))
     );
     let job = format!("setsid sh -c {} & exec sleep 60", quoted(&listener));
     let mut running = start(store, &processes, &job);
@@ -83,7 +83,10 @@ fn detached_process_gets_the_stop_signal(store: &TestStore) {
     running.signal(SIGTERM);
     running.wait().signal(SIGTERM);
     processes.dies_within(wait::LIMIT);
-    assert_eq!(fs::read_to_string(heard).expect("TERM arrived"), "heard\n");
+    assert_eq!(
+        fs::read_to_string(received).expect("TERM arrived"),
+        "heard\n"
+    );
     store.assert_free("k");
 }
 
@@ -510,7 +513,7 @@ fn ten_seconds_of_a_cancelled_ci_job_are_enough() {
 
 /// Waits for lines from the job, and returns all but the first.
 #[track_caller]
-fn heard(running: &mut Running, count: usize) -> Vec<String> {
+fn received(running: &mut Running, count: usize) -> Vec<String> {
     running.lines(1 + count).split_off(1)
 }
 
@@ -531,12 +534,12 @@ fn each_signal_arrives_once() {
         for _ in 0..3 {
             running.signal(signal);
             expected.push(signal.as_str()[3..].to_owned());
-            assert_eq!(heard(&mut running, expected.len()), expected);
+            assert_eq!(received(&mut running, expected.len()), expected);
         }
         // Any signal still in flight arrives before these two.
         running.signal(SIGINT);
         expected.push("INT".to_owned());
-        assert_eq!(heard(&mut running, expected.len()), expected);
+        assert_eq!(received(&mut running, expected.len()), expected);
         running.signal(SIGUSR2);
         expected.push("USR2".to_owned());
         let output = running.wait().code(5).quiet();

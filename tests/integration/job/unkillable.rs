@@ -80,8 +80,12 @@ fn a_stuck_job_keeps_the_lock_until_it_is_gone(store: &TestStore) {
     assert_eq!((after.owner, after.token), (before.owner, before.token));
     assert!(stuck.is_alive());
     running.assert_running();
-    let told = said(&running);
-    assert_eq!(told.matches(&stuck.pid().to_string()).count(), 1, "{told}");
+    let printed = said(&running);
+    assert_eq!(
+        printed.matches(&stuck.pid().to_string()).count(),
+        1,
+        "{printed}"
+    );
     store.run("k").args(["--", "true"]).run().code(75);
     frozen.thaw();
     running.wait().signal(SIGTERM);

@@ -207,8 +207,8 @@ fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
     gate.open();
     holder.wait().code(0).quiet();
     first.wait().code(0).quiet();
-    let told = second.wait().code(0);
-    told.says(&["\"k\" has been held for ", "; waiting", "granted"]);
+    let printed = second.wait().code(0);
+    printed.says(&["\"k\" has been held for ", "; waiting", "granted"]);
     await_waiters(store, 0);
     store.assert_free("k");
 }

@@ -75,7 +75,7 @@ struct Tally {
     /// Calls that ended without a job because the database could not be used.
     refused: usize,
     /// Calls that printed a message.
-    told: usize,
+    printed: usize,
 }
 
 /// Returns the longest time between two job starts, in seconds.
@@ -102,7 +102,7 @@ fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Tally {
             wait::check(!running.process().is_alive(), running.facts())
         });
         let output = running.wait();
-        tally.told += usize::from(!output.stderr.is_empty());
+        tally.printed += usize::from(!output.stderr.is_empty());
         match status(&output) {
             0 => tally.ran += 1,
             69 => tally.refused += 1,

@@ -186,7 +186,7 @@ fn run(url: &str, key: &str, user: User, witness: &Witness) {
     assert!(
         matches!(code, 0 | 69 | 75 | 76 | 78 | 79),
         "{code}: {}",
-        output.told()
+        output.stderr_text()
     );
     witness.note_status(call, code);
 }

@@ -13,8 +13,8 @@ on_one_store!(
 );
 
 /// The start of each line of a run. Only a server store logs a connection.
-fn story(store: &TestStore<'_>) -> Vec<&'static str> {
-    let mut story = vec![
+fn steps(store: &TestStore<'_>) -> Vec<&'static str> {
+    let mut steps = vec![
         "asking ",
         "connected to 127.0.0.1:",
         "\"k\" granted with token ",
@@ -22,9 +22,9 @@ fn story(store: &TestStore<'_>) -> Vec<&'static str> {
         "\"k\" released",
     ];
     if store.url().starts_with("sqlite:") {
-        story.remove(1);
+        steps.remove(1);
     }
-    story
+    steps
 }
 
 fn objects(output: &Output) -> Vec<Value> {
@@ -37,9 +37,9 @@ fn verbose_run_logs_each_step(store: &TestStore) {
     let run = store.run("k").args(["--verbose", "--ttl", "3s"]);
     let output = run.job("sleep 1.3").run().code(0);
     let lines: Vec<&str> = output.stderr.lines().collect();
-    let story = story(store);
-    assert_eq!(lines.len(), story.len(), "{lines:?}");
-    for (line, word) in lines.iter().zip(story) {
+    let steps = steps(store);
+    assert_eq!(lines.len(), steps.len(), "{lines:?}");
+    for (line, word) in lines.iter().zip(steps) {
         assert!(line.starts_with(&format!("dblock: {word}")), "{lines:?}");
     }
     assert!(!output.stderr.contains("secret"), "{lines:?}");
@@ -51,18 +51,18 @@ fn lines_are_json_with_one_run_id(store: &TestStore) {
         run.args(["--verbose", "--ttl", "3s"])
     };
     let output = run().job("sleep 1.3").run().code(0);
-    let told = objects(&output);
-    let story = story(store);
-    assert_eq!(told.len(), story.len(), "{told:?}");
-    for (line, word) in told.iter().zip(story) {
+    let printed = objects(&output);
+    let steps = steps(store);
+    assert_eq!(printed.len(), steps.len(), "{printed:?}");
+    for (line, word) in printed.iter().zip(steps) {
         let message = line["message"].as_str().expect("a message");
-        assert!(message.starts_with(word), "{told:?}");
+        assert!(message.starts_with(word), "{printed:?}");
         assert_eq!(
             (&line["key"], &line["level"]),
             (&"k".into(), &"info".into())
         );
-        assert_eq!(line["run"], told[0]["run"]);
-        assert_eq!(line["pid"], told[0]["pid"]);
+        assert_eq!(line["run"], printed[0]["run"]);
+        assert_eq!(line["pid"], printed[0]["pid"]);
         assert!(
             line["time"]
                 .as_str()
@@ -70,7 +70,7 @@ fn lines_are_json_with_one_run_id(store: &TestStore) {
         );
     }
     let other = objects(&run().job("sleep 0").run().code(0));
-    assert_ne!(other[0]["run"], told[0]["run"], "another run");
+    assert_ne!(other[0]["run"], printed[0]["run"], "another run");
 
     store.dblock().args(["block", "k"]).run().code(0);
     let busy = objects(&run().job("true").run().code(75));
@@ -91,12 +91,12 @@ fn errors_are_json_too(store: &TestStore) {
         "00000000-0000-4000-8000-000000000001",
     ];
     let release = store.dblock().args(release).args(["--log-format", "json"]);
-    let told = objects(&release.run().code(77));
-    assert_eq!(told.len(), 1);
-    assert_eq!(told[0]["level"], "warning");
-    assert_eq!(told[0]["key"], "k");
+    let printed = objects(&release.run().code(77));
+    assert_eq!(printed.len(), 1);
+    assert_eq!(printed[0]["level"], "warning");
+    assert_eq!(printed[0]["key"], "k");
     let status = ["status", "--log-format", "json"];
-    let told = objects(&Dblock::unconfigured().args(status).run().code(78));
-    assert!(told[0]["message"].to_string().contains("DBLOCK_URL"));
-    assert!(told[0]["key"].is_null());
+    let printed = objects(&Dblock::unconfigured().args(status).run().code(78));
+    assert!(printed[0]["message"].to_string().contains("DBLOCK_URL"));
+    assert!(printed[0]["key"].is_null());
 }

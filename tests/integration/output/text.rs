@@ -22,7 +22,7 @@ fn foreign_rows_cannot_control_the_terminal() {
     store.query("UPDATE dblock_lock SET expire_at = 1 WHERE lock_key = 'crashed'");
     let shown = |words: &[&str]| {
         let output = store.dblock().args(words).run();
-        let text = format!("{}{}", output.text(), output.told());
+        let text = format!("{}{}", output.text(), output.stderr_text());
         let is_harmful = |c: char| c != '\n' && c.is_control() || "\u{202e}\u{200b}".contains(c);
         assert!(!text.contains(is_harmful), "{words:?}: {text:?}");
         assert!(text.contains("202e"), "{words:?} shows no row: {text:?}");
@@ -69,8 +69,8 @@ fn shell_command_is_distinguished_from_a_missing_one() {
             .one_line(&["command not found", words[0], advice]);
     }
     let run = store.run("k").args(["--", "no-such-command"]).run();
-    let told = run.code(127).told().to_owned();
-    assert_eq!(told, "dblock: command not found: no-such-command\n");
+    let printed = run.code(127).stderr_text().to_owned();
+    assert_eq!(printed, "dblock: command not found: no-such-command\n");
 }
 
 #[test]

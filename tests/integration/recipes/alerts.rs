@@ -228,7 +228,7 @@ fn kubernetes() {
 }
 
 #[test]
-fn watcher_is_pinged_unless_the_line_could_not_tell() {
+fn watcher_is_pinged_unless_the_line_could_not_notify() {
     let (host, service) = (Host::new(&[]), Service::start());
     let line = cron_command(recipe_in(PAGE, "Who watches")[0]);
     let line = service.instead_of("hc-ping.com", &line);

@@ -73,7 +73,7 @@ fn each_line_works_as_written() {
     assert_eq!(outline(second.text()), outline(&refusal));
     assert!(outline(&refusal).is_some_and(|(_, end)| end.ends_with("\n75\n")));
     gate.open();
-    assert_eq!(holder.wait().code(0).told(), shown);
+    assert_eq!(holder.wait().code(0).stderr_text(), shown);
 
     let crontab = blocks_in("crontab").concat();
     let lines = crontab

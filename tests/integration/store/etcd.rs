@@ -171,8 +171,8 @@ fn administer(server: &Etcd, commands: &str) {
         .env("ETCDCTL_ENDPOINTS", format!("127.0.0.1:{}", server.port()))
         .output();
     let output = output.expect("a shell");
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{commands}: {told}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{commands}: {printed}");
 }
 
 /// The privileges are those of `docs/stores.md`.

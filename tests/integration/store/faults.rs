@@ -327,7 +327,7 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
         left,
         when: cell.end.when,
     };
-    assert_told(&output.stderr, &end, cell.fault.times, &facts);
+    assert_reported(&output.stderr, &end, cell.fault.times, &facts);
     Seen {
         end,
         took: output.took.saturating_sub(own_time),
@@ -395,7 +395,7 @@ fn assert_sound(proxy: &MysqlProxy, job_log: &JobLog, status: i32, facts: &str) 
 
 /// Checks that dblock names the reason for a failure. After a single fault that it has recovered
 /// from, it must be silent or report the recovery.
-fn assert_told(said: &str, end: &End, times: Times, facts: &str) {
+fn assert_reported(said: &str, end: &End, times: Times, facts: &str) {
     let ours = said.lines().all(|line| line.starts_with("dblock: "));
     assert!(ours, "a line of another kind: {facts}");
     if ![STATUS, TERMINATED].contains(&end.status) {

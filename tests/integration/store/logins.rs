@@ -394,15 +394,15 @@ fn attempt(
         run = run.arg("--server-public-key-path").arg(key);
     }
     let output = run.args(["--", "true"]).run();
-    let told = output.told().to_owned();
+    let printed = output.stderr_text().to_owned();
     match outcome::status(&output) {
         0 => Outcome::Ran {
-            encrypted: told.contains(" with TLS in "),
+            encrypted: printed.contains(" with TLS in "),
         },
         // Whatever needs a person to fix it is a configuration error.
         status => {
-            assert_eq!(status, 78, "{told}");
-            let line = told.lines().last().unwrap_or_default();
+            assert_eq!(status, 78, "{printed}");
+            let line = printed.lines().last().unwrap_or_default();
             let line = line.replace(&port.to_string(), "3306");
             Outcome::Refused(line.replace(name, "USER"))
         }
@@ -508,8 +508,8 @@ fn reconnects_after_the_server_forgot(stage: &Stage, login: &Login, mode: &str) 
     });
     gate.open();
     let output = run.wait().code(0);
-    let connections = output.told().matches("connected to ").count();
-    assert_eq!(connections, 2, "{}", output.told());
+    let connections = output.stderr_text().matches("connected to ").count();
+    assert_eq!(connections, 2, "{}", output.stderr_text());
     stage.server.execute("DROP USER forgotten@'%'");
 }
 

@@ -91,7 +91,7 @@ fn assert_statements_cure(store: &TestStore, columns: &[&str], administrator: Db
         "not recorded",
         &text("remedy").replace('\n', " "),
     ]);
-    assert!(!said.told().contains("up to date"), "{said:?}");
+    assert!(!said.stderr_text().contains("up to date"), "{said:?}");
     for column in columns {
         assert!(
             text("seen").contains(&format!("history.{column} (")),
@@ -99,7 +99,10 @@ fn assert_statements_cure(store: &TestStore, columns: &[&str], administrator: Db
         );
     }
 
-    let (_, statements) = said.told().split_once("database: ").expect("statements");
+    let (_, statements) = said
+        .stderr_text()
+        .split_once("database: ")
+        .expect("statements");
     administrator.stdin(statements).run().code(0);
     init().one_line(&["up to date"]);
     assert_eq!(schema_finding(store)["severity"], "ok");
@@ -158,7 +161,7 @@ fn init_names_the_index_that_it_leaves_out_while_a_job_runs() {
     let holder = store.run("k").hold(&gate.wait());
     let init = || store.dblock().arg("init").run().code(0);
     let said = init().says(&["no index", "is slow", "while no job runs"]);
-    assert!(!said.told().contains("up to date"), "{said:?}");
+    assert!(!said.stderr_text().contains("up to date"), "{said:?}");
     gate.open();
     holder.wait().code(0);
     init().one_line(&["upgraded"]);

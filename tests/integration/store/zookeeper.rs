@@ -302,8 +302,8 @@ fn tls_on_a_plain_port_is_named_as_such() {
     let url = SHARED.url("?ssl-mode=required");
     wait::until("a refusal", || {
         let run = run(&url, &["--connect-timeout", "1s"]).job("true").run();
-        let told = run.code(69).stderr;
-        wait::check(told.contains("does not answer with TLS"), told)
+        let printed = run.code(69).stderr;
+        wait::check(printed.contains("does not answer with TLS"), printed)
     });
 }
 

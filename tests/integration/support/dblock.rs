@@ -288,7 +288,7 @@ impl Output {
     }
 
     /// Returns stderr, for parsing.
-    pub(crate) fn told(&self) -> &str {
+    pub(crate) fn stderr_text(&self) -> &str {
         &self.stderr
     }
 

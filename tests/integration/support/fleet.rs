@@ -197,17 +197,17 @@ impl<'server> Fleet<'server> {
         output.text().trim().to_owned()
     }
 
-    /// Returns what `dblock alert` newly tells about the fleet's key: `EVENT SEVERITY SUMMARY` for each
+    /// Returns what `dblock alert` newly sends about the fleet's key: `EVENT SEVERITY SUMMARY` for each
     /// change, without the key.
     #[track_caller]
     pub(crate) fn alerts(&self) -> Vec<String> {
         let output = self
             .dblock(r#"alert --match $K --command 'cat "$DBLOCK_JSON_FILE"'"#)
             .code(0);
-        if output.told().is_empty() {
+        if output.stderr_text().is_empty() {
             return Vec::new();
         }
-        let message: serde_json::Value = serde_json::from_str(output.told()).expect("JSON");
+        let message: serde_json::Value = serde_json::from_str(output.stderr_text()).expect("JSON");
         let describe = |change: &serde_json::Value| {
             let fields =
                 ["event", "severity", "summary"].map(|name| change[name].as_str().expect(name));
@@ -228,7 +228,7 @@ impl<'server> Fleet<'server> {
             .env("XDG_STATE_HOME", self.store.file(host))
     }
 
-    /// Starts the alert line of a host. [`Change::all_in`] reads what it has told.
+    /// Starts the alert line of a host. [`Change::all_in`] reads what it has sent.
     pub(crate) fn alert_on(&self, host: &str) -> Running {
         self.shell_on(
             host,
@@ -285,6 +285,6 @@ impl Change {
                 .map(change)
                 .collect()
         };
-        output.told().lines().map(message).collect()
+        output.stderr_text().lines().map(message).collect()
     }
 }

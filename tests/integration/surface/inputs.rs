@@ -100,7 +100,7 @@ fn settings() {
         // dblock lists all names when it meets one that resembles none of them.
         let refused = show(&format!("{head}\n0 = 0")).code(78);
         let (_, names) = refused
-            .told()
+            .stderr_text()
             .split_once("supported are ")
             .expect("a list of names");
         facts.extend(

@@ -51,7 +51,7 @@ fn variables() {
     let mut facts = Vec::new();
     for (who, output) in calls {
         for (name, _) in output
-            .told()
+            .stderr_text()
             .lines()
             .filter_map(|line| line.split_once('='))
         {

@@ -156,7 +156,7 @@ fn logs() {
             .code(status);
         facts.extend(
             output
-                .told()
+                .stderr_text()
                 .lines()
                 .flat_map(|line| shape("", &parse(line))),
         );
@@ -186,7 +186,7 @@ fn alert() {
     let store = TestStore::embedded();
     let job = call(&store, "run -k k --every 1h --keep-output");
     job.job("echo why; exit 3").run().code(3);
-    let tell = call(&store, "alert --command").arg("cat \"$DBLOCK_JSON_FILE\"");
-    let message = parse(tell.run().code(0).told());
+    let notify = call(&store, "alert --command").arg("cat \"$DBLOCK_JSON_FILE\"");
+    let message = parse(notify.run().code(0).stderr_text());
     assert_unchanged("json-alert", &shape("", &message));
 }

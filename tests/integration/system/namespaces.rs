@@ -191,11 +191,11 @@ fn processes_are_signalled_despite_a_seccomp_filter() {
         return skipped("the number of prctl(2) is that of x86-64");
     }
     let store = TestStore::embedded();
-    let heard = store.file("heard");
+    let received = store.file("heard");
     let job = format!(
         "setsid sh -c 'trap \"echo TERM >{}; exit\" TERM; echo; while :; do sleep 0.05; done' & \
          read _; wait",
-        heard.display()
+        received.display()
     );
     let call = store.shell(&format!(
         "exec perl -e {} dblock run --key k --timeout 1s -- sh -c {}",
@@ -203,7 +203,7 @@ fn processes_are_signalled_despite_a_seccomp_filter() {
         quoted(&job)
     ));
     call.run().code(124);
-    assert_eq!(fs::read_to_string(heard).unwrap_or_default(), "TERM\n");
+    assert_eq!(fs::read_to_string(received).unwrap_or_default(), "TERM\n");
 }
 
 /// Runs a job that joins a pid namespace whose init reaps nobody, and then the shell

@@ -42,7 +42,7 @@ proptest! {
         prop_assert_eq!(first, [Action::Start(at(11_400))]);
         let mut now = 0;
         let (mut ended, mut gone, mut finished, mut killed) = (false, false, false, false);
-        let mut told = 0;
+        let mut reports = 0;
         let mut last_grant = 0;
         for (what, pause) in script {
             // The event loop never sleeps past `wake_at`.
@@ -79,10 +79,10 @@ proptest! {
                 prop_assert!(!finished, "{:?} after the end", action);
                 match action {
                     Action::Release(_) => {
-                        told += 1;
+                        reports += 1;
                         prop_assert!(gone);
                     }
-                    Action::Record(_) => told += 1,
+                    Action::Record(_) => reports += 1,
                     Action::Forward(_)
                     | Action::Terminate(_)
                     | Action::Kill(_)
@@ -95,7 +95,7 @@ proptest! {
                         // Only a job that cannot be killed is left behind.
                         let left = matches!(outcome, Outcome::Lost(_, None)) && killed;
                         prop_assert!(gone || left, "{:?}", outcome);
-                        prop_assert!(told > 0, "nobody tells of {:?}", outcome);
+                        prop_assert!(reports > 0, "nothing reports {:?}", outcome);
                         finished = true;
                     }
                     Action::Start(_) => prop_assert!(false, "a second start"),

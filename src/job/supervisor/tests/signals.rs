@@ -95,8 +95,8 @@ fn only_keyboard_signals_reach_the_group_of_dblock() {
         assert_eq!(machine.step(Event::JobEnded(interrupted), at(100)), []);
         assert_eq!(machine.step(Event::JobGone, at(100)), [FAILED]);
         let end = machine.step(released(Ok(Released::Released)), at(101));
-        let tells = end.contains(&Action::SignalGroup(number));
-        assert_eq!(tells, by_keyboard, "{end:?}");
+        let signals_group = end.contains(&Action::SignalGroup(number));
+        assert_eq!(signals_group, by_keyboard, "{end:?}");
         assert_eq!(
             end.last(),
             Some(&Action::Finish(Outcome::Ended(interrupted)))

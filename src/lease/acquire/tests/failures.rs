@@ -121,8 +121,8 @@ fn a_store_that_comes_up_at_the_last_moment_has_time_for_a_login() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     let mut now = at(0);
     while now < at(2500) {
-        let away = Reply::Acquired(Err(StoreError::Unreachable("refused".into())));
-        assert!(matches!(machine.answer(now, away, now), Step::Wait));
+        let unavailable = Reply::Acquired(Err(StoreError::Unreachable("refused".into())));
+        assert!(matches!(machine.answer(now, unavailable, now), Step::Wait));
         now = machine.wake_at().expect("a moment");
         request(machine.timer(now));
     }

@@ -11,12 +11,12 @@ use crate::support::fleet::Fleet;
 fn suggested_entry(command: &str) -> String {
     let converted = crontab(&[], &format!("{NIGHTLY}{command}\n")).code(0);
     let (_, rest) = converted
-        .told()
+        .stderr_text()
         .split_once("write instead: ")
         .expect(command);
     let entry = rest.lines().next().unwrap_or_default().to_owned() + "\n";
     let checked = crontab(&["--check", "-v"], converted.text()).code(0);
-    assert!(checked.told().contains(&entry), "{checked:?}");
+    assert!(checked.stderr_text().contains(&entry), "{checked:?}");
     entry
 }
 

@@ -168,7 +168,7 @@ fn without_questions_the_risks_are_named_and_only_what_is_new_is_shown() {
     assert!(
         !["dump.sh", "logrotate"]
             .iter()
-            .any(|word| second.told().contains(word)),
+            .any(|word| second.stderr_text().contains(word)),
         "{second:?}"
     );
 }
@@ -198,7 +198,10 @@ fn the_advice_about_a_password_works_if_it_is_followed() {
         .install("--yes")
         .code(78)
         .says(&["password-file = \"PATH\""]);
-    assert!(!refusal.told().contains("DBLOCK_PASSWORD"), "{refusal:?}");
+    assert!(
+        !refusal.stderr_text().contains("DBLOCK_PASSWORD"),
+        "{refusal:?}"
+    );
     host.write("secret", PASSWORD, 0o600);
     let (secret, url) = (host.store.file("secret"), host.store.url());
     host.configure(&format!(
@@ -235,7 +238,7 @@ fn a_file_keeps_its_attributes_and_cron_sees_a_change_beside_its_link() {
 }
 
 #[test]
-fn jobs_that_share_a_flock_are_told_what_to_write_instead() {
+fn jobs_that_share_a_flock_get_a_suggested_replacement() {
     let host = Host::new(
         "0 0 * * * flock -w 9 /run/data.lock /opt/import\n@hourly cd /srv && flock /run/data.lock ./reindex\n@daily flock /run/own.lock /opt/other\n",
     );
@@ -249,7 +252,10 @@ fn jobs_that_share_a_flock_are_told_what_to_write_instead() {
         .says(&advice);
     let installed = host.install("--yes").code(0).says(&advice);
     assert_eq!(
-        installed.told().matches("does not keep them apart").count(),
+        installed
+            .stderr_text()
+            .matches("does not keep them apart")
+            .count(),
         1
     );
 }

@@ -149,7 +149,7 @@ fn a_comment_that_undoes_an_edit_is_pointed_out() {
             "line 2 becomes: {line}: the comment above it overrides"
         )]);
         let second = host.install("--yes").code(0);
-        assert!(!second.told().contains("becomes"), "{second:?}");
+        assert!(!second.stderr_text().contains("becomes"), "{second:?}");
     }
 }
 
@@ -169,9 +169,13 @@ fn lines_are_shown_without_their_passwords_before_and_after_conversion() {
     );
     for changed_lines in [7, 0] {
         let output = host.install("--yes").code(0);
-        let told = output.told();
-        assert_eq!(told.matches(" becomes: ").count(), changed_lines, "{told}");
-        assert!(!told.contains("hunter2"), "{told}");
+        let printed = output.stderr_text();
+        assert_eq!(
+            printed.matches(" becomes: ").count(),
+            changed_lines,
+            "{printed}"
+        );
+        assert!(!printed.contains("hunter2"), "{printed}");
     }
 }
 
@@ -360,7 +364,7 @@ fn nothing_changes_if_cron_would_find_an_old_dblock() {
 }
 
 #[test]
-fn slips_leave_the_crontab_as_it_was() {
+fn mistakes_leave_the_crontab_as_it_was() {
     let host = Host::new(REPORT);
     for options in ["", "--yes", "--yes --undo", "--yse", "--yes -"] {
         let pipe = format!("crontab -l | dblock crontab --install {options} | crontab -");
@@ -484,7 +488,13 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
 fn hosts_of_an_old_version_are_pointed_out() {
     let host = Host::new(REPORT);
     host.store.run("other").job("true").run().code(0);
-    assert!(!host.install("--yes").code(0).told().contains("0.2.0"));
+    assert!(
+        !host
+            .install("--yes")
+            .code(0)
+            .stderr_text()
+            .contains("0.2.0")
+    );
     let of_0_2_0 = "7ea5e000-0000-8000-8000-000000000200";
     host.store.query(&format!(
         "UPDATE dblock_history SET owner_id = '{of_0_2_0}'"
@@ -504,7 +514,7 @@ fn line_for_a_dispatcher_frees_the_key_while_its_task_goes_on() {
         0o755,
     );
     let shown = host.install("--yes").code(0);
-    let mut lines = shown.told().lines();
+    let mut lines = shown.stderr_text().lines();
     let line = lines.find_map(|line| Some(line.split_once("instead: * * * * * ")?.1));
     host.shell(line.expect("a line")).run().code(0).quiet();
     let key = host.declared_keys().remove(0);

@@ -11,7 +11,7 @@ const INVOICES: &str = "0 2 * * * /opt/invoices.sh >/dev/null";
 /// Returns a host from which [`on_web_2`] works, if this machine allows that.
 fn host(crontab: &str) -> Option<Host> {
     let tried = Dblock::program("unshare").args(["--uts", "true"]).run();
-    if !tried.told().is_empty() {
+    if !tried.stderr_text().is_empty() {
         skipped("another host needs a UTS namespace");
         return None;
     }
@@ -46,12 +46,12 @@ fn twin_on_another_host_is_named_and_never_retired() {
 
     let at_other_times = declare_here(&host, &own.replace("0 2", "0 3"));
     assert!(
-        !at_other_times.told().contains("runs twice"),
+        !at_other_times.stderr_text().contains("runs twice"),
         "{at_other_times:?}"
     );
     let declared = declare_here(&host, &own).says(&[&format!("'# dblock: --key {twin}'")]);
     assert!(
-        !declared.told().contains(&format!("retire {twin}")),
+        !declared.stderr_text().contains(&format!("retire {twin}")),
         "{declared:?}"
     );
 
@@ -73,7 +73,7 @@ fn twin_on_another_host_is_named_and_never_retired() {
 }
 
 #[test]
-fn without_an_answer_twins_stay_apart_and_the_user_is_told() {
+fn without_an_answer_twins_stay_apart_with_a_message() {
     let Some(host) = host(&format!("{INVOICES} 2>&1\n")) else {
         return;
     };
@@ -97,8 +97,8 @@ fn the_advice_to_retire_a_key_says_whether_other_hosts_may_run_it() {
 
     let without = declare_here(&host, "");
     for (line, is_shared) in lines.iter().zip([false, true, true]) {
-        let mut told = without.told().lines();
-        let about = told.find(|it| it.contains(key_in(line))).expect(line);
+        let mut printed = without.stderr_text().lines();
+        let about = printed.find(|it| it.contains(key_in(line))).expect(line);
         assert_eq!(
             about.contains("other hosts may run it"),
             is_shared,

@@ -128,8 +128,8 @@ fn timing_gc_disturbs_no_renewal() {
     }
     query_on(&mut blocker, "ROLLBACK").expect("the row is unlocked");
 
-    let told = together.map(|one| one.wait().code(0).quiet().text().lines().count());
-    assert_eq!(told.iter().sum::<usize>(), 1000, "each is told of once");
+    let printed = together.map(|one| one.wait().code(0).quiet().text().lines().count());
+    assert_eq!(printed.iter().sum::<usize>(), 1000, "each is told of once");
     gate.open();
     for one in holders {
         let output = one.wait().code(0).says(&["renewed in"]);
@@ -139,7 +139,7 @@ fn timing_gc_disturbs_no_renewal() {
     }
     let live = store.query("SELECT lock_key FROM dblock_lock");
     assert_eq!(live.len(), 1000);
-    let told = history(&store, &["--since", "1h", "--host", "a-host"]);
-    assert_eq!(told.len(), 1000);
-    assert!(told.iter().all(|entry| entry["outcome"] == "expired"));
+    let printed = history(&store, &["--since", "1h", "--host", "a-host"]);
+    assert_eq!(printed.len(), 1000);
+    assert!(printed.iter().all(|entry| entry["outcome"] == "expired"));
 }

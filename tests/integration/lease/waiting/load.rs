@@ -68,7 +68,7 @@ struct WaiterLoad {
 }
 
 impl WaiterLoad {
-    fn tell(&self, what: &str) {
+    fn print(&self, what: &str) {
         let sum: Duration = self.waits.iter().sum();
         let mean = sum / u32::try_from(self.waits.len()).expect("a load");
         let last = self.waits.last().expect("a load");
@@ -139,7 +139,7 @@ fn timing_many_waiters_send_few_statements() {
     };
     let server = Server::start();
     let load = queue_up(&server, count, window);
-    load.tell(&format!("{count} waiters"));
+    load.print(&format!("{count} waiters"));
     assert!(load.rate <= 20.0, "{} statements a second", load.rate);
 }
 
@@ -152,7 +152,7 @@ fn timing_waiters_may_outnumber_the_connection_limit() {
         None => (72, "--max-connections=70", Duration::ZERO),
     };
     let server = Server::start_with(&[connections]);
-    queue_up(&server, count, window).tell(&format!("{count} waiters, {connections}"));
+    queue_up(&server, count, window).print(&format!("{count} waiters, {connections}"));
 }
 
 /// Slots, and processes that compete for them.

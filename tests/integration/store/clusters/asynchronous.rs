@@ -131,7 +131,7 @@ fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
     // The holder's renewal finds another owner, and its job is dead at once.
     let lost = end(holder);
     let overlap = promoted.elapsed();
-    assert_eq!(status(&lost), 76, "{}", lost.told());
+    assert_eq!(status(&lost), 76, "{}", lost.stderr_text());
     assert_promise!(!job.is_alive(), "the job is alive");
     assert!(overlap < Duration::from_secs(12), "{overlap:?}");
 

@@ -51,7 +51,7 @@ fn galera_has_one_winner_in_each_round() {
                         match status(&output) {
                             0 => won.push(round),
                             75 => {}
-                            other => panic!("status {other}: {}", output.told()),
+                            other => panic!("status {other}: {}", output.stderr_text()),
                         }
                     }
                     won
@@ -113,7 +113,7 @@ fn galera_cuts_a_node_off() {
         .job(&knows_one.job("sleep 0.5"))
         .start();
     let lost = end(victim);
-    assert_eq!(status(&lost), 76, "{}", lost.told());
+    assert_eq!(status(&lost), 76, "{}", lost.stderr_text());
     assert_eq!(status(&end(next)), 0);
     knows_one.assert_one_at_a_time();
     assert_eq!(knows_one.grants().len(), 2);
@@ -130,7 +130,7 @@ fn galera_cuts_a_node_off() {
             "true",
         ])
         .run();
-    assert_eq!(status(&refused), 69, "{}", refused.told());
+    assert_eq!(status(&refused), 69, "{}", refused.stderr_text());
     let alone = diagnose(&database, &only, "cluster", 78);
     assert!(any(&alone, "failure"), "{alone:?}");
     let all = diagnose(&database, &cluster.hosts_from(0), "cluster", 0);
@@ -143,7 +143,7 @@ fn galera_cuts_a_node_off() {
     super::wait_for_renewal(&cluster, &database, "all", &survivor);
     std::fs::write(gate(&knows_all), "").expect("a gate");
     let survived = end(survivor);
-    assert_eq!(status(&survived), 0, "{}", survived.told());
+    assert_eq!(status(&survived), 0, "{}", survived.stderr_text());
     cluster.mend(cut);
     assert_no_row_is_left(&cluster, &database);
 }

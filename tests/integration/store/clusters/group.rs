@@ -67,9 +67,9 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
         .start();
     cluster.lose(cluster.writer_number());
     let lost = end(other);
-    assert_eq!(status(&lost), 76, "{}", lost.told());
+    assert_eq!(status(&lost), 76, "{}", lost.stderr_text());
     let taken = end(next);
-    assert_eq!(status(&taken), 0, "{}", taken.told());
+    assert_eq!(status(&taken), 0, "{}", taken.stderr_text());
     hasty.assert_one_at_a_time();
     survivor.assert_running();
     // Again, with a lease from the previous primary.
@@ -77,7 +77,7 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
     survivor.assert_running();
     std::fs::write(gate(&patient), "").expect("a gate");
     let survived = end(survivor);
-    assert_eq!(status(&survived), 0, "{}", survived.told());
+    assert_eq!(status(&survived), 0, "{}", survived.stderr_text());
     assert_no_row_is_left(&cluster, &database);
 }
 
@@ -114,9 +114,9 @@ fn mysql_group_expels_its_primary() {
         .job(&knows_one.job("sleep 0.5"))
         .start();
     let lost = end(victim);
-    assert_eq!(status(&lost), 76, "{}", lost.told());
+    assert_eq!(status(&lost), 76, "{}", lost.stderr_text());
     let taken = end(next);
-    assert_eq!(status(&taken), 0, "{}", taken.told());
+    assert_eq!(status(&taken), 0, "{}", taken.stderr_text());
     knows_one.assert_one_at_a_time();
     let refused = at(&database, &only)
         .args([
@@ -129,7 +129,7 @@ fn mysql_group_expels_its_primary() {
             "true",
         ])
         .run();
-    assert_eq!(status(&refused), 69, "{}", refused.told());
+    assert_eq!(status(&refused), 69, "{}", refused.stderr_text());
     let alone = diagnose(&database, &only, "cluster", 78);
     assert!(any(&alone, "failure"), "{alone:?}");
     let all = diagnose(&database, &cluster.hosts_from(cut), "cluster", 0);
@@ -137,7 +137,7 @@ fn mysql_group_expels_its_primary() {
     super::wait_for_renewal(&cluster, &database, "all", &survivor);
     std::fs::write(gate(&knows_all), "").expect("a gate");
     let survived = end(survivor);
-    assert_eq!(status(&survived), 0, "{}", survived.told());
+    assert_eq!(status(&survived), 0, "{}", survived.stderr_text());
     cluster.mend(cut);
     assert_no_row_is_left(&cluster, &database);
 }
@@ -182,7 +182,7 @@ fn mysql_group_member_that_is_behind_grants_nothing_and_still_renews() {
     let reader = at(&database, &behind.host()).args(["run", "--key", "k", "--shared"]);
     let refused = reader.job(&writing.job("true")).run();
     writing.assert_one_at_a_time();
-    assert_eq!(status(&refused), 69, "{}", refused.told());
+    assert_eq!(status(&refused), 69, "{}", refused.stderr_text());
     let run = |hosts: &str| at(&database, hosts).args(["run", "--key", "free", "--", "true"]);
     run(&behind.host()).run().code(69).says(&["may be behind"]);
     let both = format!("{},{}", behind.host(), ahead.host());
@@ -192,7 +192,7 @@ fn mysql_group_member_that_is_behind_grants_nothing_and_still_renews() {
     for (job_log, holder) in [(&earlier, survivor), (&writing, writer)] {
         std::fs::write(gate(job_log), "").expect("a gate");
         let ended = end(holder);
-        assert_eq!((status(&ended), ended.told()), (0, ""));
+        assert_eq!((status(&ended), ended.stderr_text()), (0, ""));
     }
 
     // The attempts that the clients have given up must not be granted now.
@@ -212,7 +212,7 @@ fn mysql_group_member_that_is_not_online_grants_nothing() {
     let member = &cluster.members()[outside];
     wait::until("the member to have the tables", || {
         let listed = at(&database, &member.host()).arg("status").run();
-        wait::check(status(&listed) == 0, listed.told().to_owned())
+        wait::check(status(&listed) == 0, listed.stderr_text().to_owned())
     });
     member.execute("STOP GROUP_REPLICATION");
     let read_only = at(&database, &member.host()).args(["run", "--key", "k", "--", "true"]);

@@ -150,7 +150,7 @@ impl Tally {
             0 => &self.granted,
             69 => &self.unreachable,
             76 => &self.lost,
-            other => panic!("status {other}: {}", output.told()),
+            other => panic!("status {other}: {}", output.stderr_text()),
         };
         of.fetch_add(1, Ordering::Relaxed);
     }

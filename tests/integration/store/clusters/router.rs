@@ -57,7 +57,7 @@ fn mysql_group_behind_routers_changes_its_primary_under_a_job() {
     super::wait_for_renewal(&cluster, &database, "k", &job);
     std::fs::write(gate(&job_log), "").expect("a gate");
     let survived = end(job);
-    assert_eq!(status(&survived), 0, "{}", survived.told());
+    assert_eq!(status(&survived), 0, "{}", survived.stderr_text());
     assert_no_row_is_left(&cluster, &database);
 }
 

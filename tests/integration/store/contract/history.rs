@@ -55,7 +55,7 @@ fn entry(grant: &Grant, ending: Ending, status: Option<u8>) -> Entry {
 }
 
 /// Returns an entry without what the store has filled in.
-fn told(entry: &Entry) -> Entry {
+fn comparable(entry: &Entry) -> Entry {
     Entry {
         acquired_at: None,
         ended_at: None,
@@ -83,7 +83,7 @@ pub(super) fn release_records_a_history_entry(fixture: &dyn StoreFixture) {
     finish(store.as_mut(), &first);
     let shown = all(fixture.open().as_mut());
     assert_eq!(shown.len(), 1, "{shown:?}");
-    assert_eq!(told(&shown[0]), first);
+    assert_eq!(comparable(&shown[0]), first);
     let moments = (shown[0].acquired_at, shown[0].ended_at, before.acquired_at);
     let (Some(granted), Some(ended), Some(before)) = moments else {
         panic!("{moments:?}");
@@ -110,7 +110,7 @@ pub(super) fn release_records_a_history_entry(fixture: &dyn StoreFixture) {
     let grant = acquire(store.as_mut(), &request("k", long()));
     let dropped = store.release(&grant, End::Dropped, None);
     assert_eq!(dropped.expect("an answer"), Released::Released);
-    let shown: Vec<Entry> = all(store.as_mut()).iter().map(told).collect();
+    let shown: Vec<Entry> = all(store.as_mut()).iter().map(comparable).collect();
     assert_eq!(shown, [first, second], "by their ends");
 }
 

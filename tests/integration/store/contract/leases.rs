@@ -416,9 +416,9 @@ pub(super) fn an_expired_lease_is_revived_only_where_that_is_allowed(fixture: &d
     let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));
     let expired = await_expiry(store.as_mut(), "k");
-    let told = lost(store.as_mut(), &grant, Revive::Refused);
-    assert_untouched(&[expired], &told);
-    assert_untouched(&told, &rows(store.as_mut(), "k"));
+    let printed = lost(store.as_mut(), &grant, Revive::Refused);
+    assert_untouched(&[expired], &printed);
+    assert_untouched(&printed, &rows(store.as_mut(), "k"));
 
     let sent = clock::now();
     extend(store.as_mut(), &grant, seconds(60), Revive::Allowed);

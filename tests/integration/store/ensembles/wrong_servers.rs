@@ -42,7 +42,7 @@ fn server_errors_become_advice() {
     ] {
         let url = format!("{scheme}://127.0.0.1:{}", answering(answer));
         let output = run(&url, &[]).job("true").run();
-        let told = output.code(status).one_line(&[advice]).stderr;
-        assert!(!told.contains("RAW"), "{told}");
+        let printed = output.code(status).one_line(&[advice]).stderr;
+        assert!(!printed.contains("RAW"), "{printed}");
     }
 }

@@ -114,7 +114,10 @@ fn each_is_accepted_or_refused_with_its_cause() {
                     &url,
                 ])
                 .run();
-            assert!(!output.told().contains(['{', '[', '"']), "{output:?}");
+            assert!(
+                !output.stderr_text().contains(['{', '[', '"']),
+                "{output:?}"
+            );
             match *refusal {
                 "" => output.code(0),
                 words => output.code(78).one_line(&[words]),

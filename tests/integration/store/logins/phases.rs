@@ -139,9 +139,9 @@ fn outlasts_a_rotation(
     fs::write(file("gate"), "").expect("a file");
     until("the release", &|| row(&new)["state"] != "held");
     let output = running.wait().code(0);
-    let told = output.told();
+    let printed = output.stderr_text();
     assert!(
-        !told.contains("released") && !told.contains("lost"),
+        !printed.contains("released") && !printed.contains("lost"),
         "{output:?}"
     );
 }

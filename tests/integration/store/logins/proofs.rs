@@ -23,7 +23,7 @@ fn serve(
     mut client: TcpStream,
     key: CertifiedKey,
     answer: &[u8],
-    heard: &mut u8,
+    received: &mut u8,
 ) -> io::Result<()> {
     client.set_read_timeout(Some(wait::LIMIT))?;
     let plugin: &[u8] = if answer[0] == 1 {
@@ -40,10 +40,10 @@ fn serve(
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
     let mut client = StreamOwned::new(ServerConnection::new(config.into()).expect("TLS"), client);
     let (number, payload) = (Packet::read(&mut client)?.number + 1, answer.to_vec());
-    *heard += 1;
+    *received += 1;
     Packet { number, payload }.write(&mut client)?;
     Packet::read(&mut client)?;
-    *heard += 1;
+    *received += 1;
     let missing = ServerError {
         code: 1146,
         state: "42S02",
@@ -109,15 +109,15 @@ fn nothing_follows_the_login_before_the_proof() {
         );
         let answer = answer.clone();
         let serving = thread::spawn(move || {
-            let mut heard = 0;
+            let mut received = 0;
             serve(
                 listener.accept().expect("a client").0,
                 key,
                 &answer,
-                &mut heard,
+                &mut received,
             )
             .ok();
-            heard
+            received
         });
         let call = Dblock::unconfigured()
             .cwd(folder.path())

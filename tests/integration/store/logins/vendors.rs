@@ -221,10 +221,10 @@ fn compare(
             ("mariadb", "signing" | "by-p521", _) => (69, "it refuses the handshake"),
             (_, _, words) => (78, words),
         };
-        let is_right = status(&own) == expected && own.told().contains(words);
-        let advises_less = status(&theirs) == 0 && own.told().contains("ssl-mode");
+        let is_right = status(&own) == expected && own.stderr_text().contains(words);
+        let advises_less = status(&theirs) == 0 && own.stderr_text().contains("ssl-mode");
         if !is_right || advises_less || (status(&theirs) == 0) != (refusal.is_empty() != differs) {
-            let (own, theirs) = (own.told(), theirs.told());
+            let (own, theirs) = (own.stderr_text(), theirs.stderr_text());
             wrong.push(format!(
                 "{sent} / {trusted} / {lists} ({why}):\n{own}{theirs}"
             ));

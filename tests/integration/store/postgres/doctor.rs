@@ -17,8 +17,8 @@ impl Report {
         let output = doctor(url).args(["--connect-timeout", "4s"]).run().quiet();
         let findings = output.json().as_array().expect("an array").clone();
         for finding in findings.iter().filter(|one| one["severity"] != "ok") {
-            let is_told = ["seen", "why", "remedy"].map(|part| finding[part] != "");
-            assert_eq!(is_told, [true; 3], "{finding}");
+            let is_reported = ["seen", "why", "remedy"].map(|part| finding[part] != "");
+            assert_eq!(is_reported, [true; 3], "{finding}");
         }
         let fails = findings.iter().any(|one| one["severity"] == "failure");
         output.code(if fails { 78 } else { 0 });
@@ -247,7 +247,7 @@ fn blocker_of_a_row_or_a_migration_is_named() {
     });
     first.query("COMMIT");
     second.receive().expect("the update ends");
-    assert!(!waiter.wait().code(0).told().contains(&follower));
+    assert!(!waiter.wait().code(0).stderr_text().contains(&follower));
 
     first.query("BEGIN; SELECT 1 FROM dblock.lock");
     second.send("ALTER TABLE dblock.lock ADD extra int");

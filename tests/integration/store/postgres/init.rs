@@ -165,7 +165,7 @@ fn init_works_under_an_event_trigger() {
 }
 
 #[test]
-fn account_that_may_not_create_schemas_is_told_what_to_ask_for() {
+fn account_that_may_not_create_schemas_is_shown_what_to_ask_for() {
     let database = Database::without_tables(Postgres::shared());
     let statement = format!("CREATE SCHEMA dblock AUTHORIZATION \"{}\"", database.user());
     database

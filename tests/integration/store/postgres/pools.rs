@@ -8,7 +8,7 @@ use crate::support::postgres::{Database, Mode, Pool, Postgres, not_as_root};
 use crate::support::{PASSWORD, cleanup, turns, wait};
 
 #[test]
-fn job_that_fills_the_pool_is_told_so() {
+fn job_that_fills_the_pool_gets_a_message_about_it() {
     let server = Postgres::start();
     let (database, pool) = (
         Database::new(&server),

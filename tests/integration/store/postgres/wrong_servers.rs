@@ -33,23 +33,23 @@ fn answered_by(query: &str, serve: impl FnOnce(TcpStream) -> Vec<u8> + Send) -> 
             .run();
         // Ends the thread if dblock has not connected.
         drop(TcpStream::connect(address));
-        let heard = serving.join().expect("a thread");
-        (output, String::from_utf8_lossy(&heard).into_owned())
+        let received = serving.join().expect("a thread");
+        (output, String::from_utf8_lossy(&received).into_owned())
     })
 }
 
-fn told(query: &str, script: &[u8]) -> Output {
-    let (output, heard) = answered_by(query, |mut client| {
-        let mut heard = Vec::new();
+fn printed_after(query: &str, script: &[u8]) -> Output {
+    let (output, received) = answered_by(query, |mut client| {
+        let mut received = Vec::new();
         client
             .write_all(script)
-            .and_then(|()| client.read_to_end(&mut heard))
+            .and_then(|()| client.read_to_end(&mut received))
             .ok();
-        heard
+        received
     });
     assert!(
-        !heard.contains(PASSWORD) && !heard.contains("SELECT"),
-        "{heard}"
+        !received.contains(PASSWORD) && !received.contains("SELECT"),
+        "{received}"
     );
     output
 }
@@ -73,12 +73,12 @@ fn another_protocol_is_named() {
         "-ERR unknown\r\n",
     ] {
         for query in ["", "sslmode=disable"] {
-            told(query, greeting.as_bytes())
+            printed_after(query, greeting.as_bytes())
                 .code(69)
                 .one_line(&["PostgreSQL protocol", "5432"]);
         }
     }
-    told("connect_timeout=1", b"")
+    printed_after("connect_timeout=1", b"")
         .code(69)
         .one_line(&["no answer in time", "check the port"]);
 }
@@ -86,7 +86,7 @@ fn another_protocol_is_named() {
 #[test]
 fn plain_password_stays_on_this_host() {
     // Linux delivers this address to the loopback interface, but dblock does not trust it.
-    told("host=0.0.0.0&sslmode=disable", &messages(&["R\0\0\0\x03"]))
+    printed_after("host=0.0.0.0&sslmode=disable", &messages(&["R\0\0\0\x03"]))
         .code(78)
         .one_line(&["plain text"]);
 }
@@ -111,15 +111,15 @@ fn an_unfit_server_gets_neither_password_nor_statement() {
             "YugabyteDB",
         ),
     ] {
-        told("sslmode=disable", &messages(script))
+        printed_after("sslmode=disable", &messages(script))
             .code(78)
             .one_line(&[words]);
     }
     let welcome = |tls: &[u8]| [tls, &messages(&[OK, "ZI"])].concat();
-    told("channel_binding=require", &welcome(b"N"))
+    printed_after("channel_binding=require", &welcome(b"N"))
         .code(78)
         .one_line(&["channel binding"]);
-    told("sslmode=require", &welcome(b"S"))
+    printed_after("sslmode=require", &welcome(b"S"))
         .code(78)
         .one_line(&["not TLS"]);
 }
@@ -134,15 +134,16 @@ fn a_certificate_without_its_key_is_refused_even_if_any_would_do() {
     let pair = SingleCertAndKey::from(CertifiedKey::new(vec![chain], key));
     let config = rustls::ServerConfig::builder().with_no_client_auth();
     let config = Arc::new(config.with_cert_resolver(Arc::new(pair)));
-    let (output, heard) = answered_by("sslmode=require&channel_binding=require", |mut client| {
-        client.read_exact(&mut [0; 8]).expect("a request for TLS");
-        client.write_all(b"S").expect("a client");
-        let (tls, mut heard) = (rustls::ServerConnection::new(config), Vec::new());
-        rustls::StreamOwned::new(tls.expect("TLS"), client)
-            .read_to_end(&mut heard)
-            .ok();
-        heard
-    });
-    assert_eq!(heard, "");
+    let (output, received) =
+        answered_by("sslmode=require&channel_binding=require", |mut client| {
+            client.read_exact(&mut [0; 8]).expect("a request for TLS");
+            client.write_all(b"S").expect("a client");
+            let (tls, mut received) = (rustls::ServerConnection::new(config), Vec::new());
+            rustls::StreamOwned::new(tls.expect("TLS"), client)
+                .read_to_end(&mut received)
+                .ok();
+            received
+        });
+    assert_eq!(received, "");
     output.code(78).one_line(&["its certificate"]);
 }

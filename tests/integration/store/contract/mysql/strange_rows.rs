@@ -92,8 +92,8 @@ fn that_expire_far_ahead_are_busy_and_can_be_removed() {
         let row = seen(store.as_mut(), name);
         assert_eq!(row.state, State::Held);
         assert!(row.remaining > Duration::from_secs(365 * 24 * 3600));
-        let told = busy(store.as_mut(), &request(name, long()));
-        assert_eq!(only(told).grant, row.grant);
+        let printed = busy(store.as_mut(), &request(name, long()));
+        assert_eq!(only(printed).grant, row.grant);
         release(store.as_mut(), &row.grant);
         acquire(store.as_mut(), &request(name, long()));
     }
@@ -120,8 +120,8 @@ fn with_invalid_values_do_no_harm() {
         insert(&fixture.database, name, IN_2099, &[change]);
         let row = seen(store.as_mut(), name);
         assert_eq!(row.state, State::Held, "{name}");
-        let told = busy(store.as_mut(), &request(name, long()));
-        assert_eq!(only(told).grant, row.grant);
+        let printed = busy(store.as_mut(), &request(name, long()));
+        assert_eq!(only(printed).grant, row.grant);
         extend(store.as_mut(), &row.grant, long(), Revive::Refused);
         release(store.as_mut(), &row.grant);
         acquire(store.as_mut(), &request(name, long()));

@@ -2,7 +2,7 @@
 //!
 //! This goes by names, which can mislead. So it leads only to a question or a warning.
 
-use super::chores::{is_chore_step, is_forwarder, is_idle, is_reload, is_within};
+use super::certainly_local::{is_forwarder, is_host_local_step, is_idle, is_reload, is_within};
 use crate::crontab::read::steps::{ShellStep, is_among};
 
 /// Words that show a job to be the application's, whatever else its name has.
@@ -128,8 +128,8 @@ fn subject_of(step: &ShellStep) -> Option<&'static str> {
     let is_system_tool = directories.any(|directory| is_within(step.script(), directory));
     match SUBJECTS.iter().find(fits) {
         Some(subject) => Some(subject.name),
-        None if is_chore_step(step) && step.program() == "find" => Some("files"),
-        None if is_chore_step(step) || is_system_tool => Some("system"),
+        None if is_host_local_step(step) && step.program() == "find" => Some("files"),
+        None if is_host_local_step(step) || is_system_tool => Some("system"),
         None => None,
     }
 }
@@ -153,7 +153,7 @@ pub(super) fn subject_in_script(steps: &[ShellStep]) -> Option<&'static str> {
     let is_plain_case = |step: &&ShellStep| match step.program() {
         "find" => false,
         "apt" | "apt-get" | "dnf" | "fstrim" | "journalctl" | "ntpdate" | "yum" => true,
-        _ => is_chore_step(step) || is_reload(step),
+        _ => is_host_local_step(step) || is_reload(step),
     };
     steps.iter().filter(is_plain_case).find_map(subject_of)
 }

@@ -1,12 +1,12 @@
 //! The commands that serve nothing but their host. Every conversion leaves them alone.
 //!
 //! The list is closed, because deployments rely on the filter's output. A line that might do
-//! anything else beside such a command is no chore: left alone, that part would run on every host.
+//! anything else beside such a command is not host-local: that part would run on every host too.
 
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 
-/// These are chores wherever they are installed.
+/// These are host-local wherever they are installed.
 const ANYWHERE: &str = "certbot certbot-auto logrotate";
 
 /// The cron jobs that distributions install.
@@ -25,16 +25,16 @@ const IDLE: &str = ": [ [[ cd date echo exit export false set sleep test true um
 /// Programs that pass on the output of another.
 const FORWARDERS: &str = "grep logger mail tee ts";
 
-pub(in crate::crontab) fn is_chore(job: &JobLine<'_>) -> bool {
+pub(in crate::crontab) fn is_certainly_host_local(job: &JobLine<'_>) -> bool {
     let steps = steps(&job.tokens);
-    if !steps.iter().any(is_chore_step) || substitutes_a_job(job.command) {
+    if !steps.iter().any(is_host_local_step) || substitutes_a_job(job.command) {
         return false;
     }
     // A server has to be told of new certificates and new logs.
     let needs_reload = steps.iter().any(|step| step.is_one_of(ANYWHERE));
     steps.iter().enumerate().all(|(index, step)| {
         let previous = steps[..index].last();
-        is_chore_step(step)
+        is_host_local_step(step)
             || is_idle(step)
             || previous.is_some_and(|previous| handles_output_of(step, previous))
             || (needs_reload && is_reload(step))
@@ -47,7 +47,7 @@ fn handles_output_of(step: &ShellStep, previous: &ShellStep) -> bool {
     reads_its_output && (is_forwarder(step) || disposes_of_files(step))
 }
 
-pub(super) fn is_chore_step(step: &ShellStep) -> bool {
+pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
     if step.is_one_of(ANYWHERE) {
         return true;
     }

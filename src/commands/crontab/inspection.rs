@@ -42,7 +42,7 @@ pub(super) struct Stores<'a> {
 
 /// What the stores have shown.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(super) struct Inspection {
     /// What to say about each store.
     pub stores: BTreeSet<String>,
     /// Each with the index of its job among the expected ones.
@@ -74,13 +74,13 @@ struct Findings {
 
 impl Stores<'_> {
     /// Fails unless each job could take its lock.
-    pub(super) fn survey(&self, jobs: &[ExpectedJob<'_>]) -> Result<Survey, Error> {
-        let mut survey = Survey::default();
+    pub(super) fn inspect(&self, jobs: &[ExpectedJob<'_>]) -> Result<Inspection, Error> {
+        let mut inspection = Inspection::default();
         let launches = by_launch(jobs, self.machine);
         let has_settings_of_fallback =
             |(launch, _): &(&Launch<'_>, _)| launch.settings() == self.fallback.settings();
         if !launches.iter().any(has_settings_of_fallback) {
-            survey.remarks.extend(self.gone_from_fallback(jobs));
+            inspection.remarks.extend(self.gone_from_fallback(jobs));
         }
         for (launch, indices) in launches {
             let account = self.account(launch)?;
@@ -90,27 +90,29 @@ impl Stores<'_> {
             };
             let findings = as_cron(launch, &account, self.console, examine)
                 .with_context(|| format!("cron could not run the jobs of {}", account.name))?;
-            survey.stores.insert(describe(&findings, &account));
+            inspection.stores.insert(describe(&findings, &account));
             let stored = StoredJobs::new(&findings.known, jobs, self.declarer.crontab);
             let mut mentioned = Vec::new();
             for index in indices {
                 let job = &jobs[index];
                 if findings.open_to_long_ttl.contains(job.key.as_str()) {
-                    survey.may_get_long_ttl.insert(index);
+                    inspection.may_get_long_ttl.insert(index);
                 }
                 if let Some(key_doubt) = stored.key_doubt(job) {
                     mentioned.extend((!job.is_named).then(|| key_doubt.clone()));
-                    survey.key_doubts.push((index, key_doubt));
+                    inspection.key_doubts.push((index, key_doubt));
                 }
             }
-            survey.remarks.extend(declare::gone(&stored, &mentioned));
-            survey.has_preference |= findings.has_preference;
+            inspection
+                .remarks
+                .extend(declare::gone(&stored, &mentioned));
+            inspection.has_preference |= findings.has_preference;
             let conversions = findings.conversions.into_iter();
-            survey
+            inspection
                 .conversions
                 .extend(conversions.map(|it| (it.host.clone(), it)));
             if !findings.old_hosts.is_empty() {
-                survey.remarks.insert(format!(
+                inspection.remarks.insert(format!(
                     "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
                      failed until it has run",
                     findings.old_hosts.join(", ")
@@ -118,11 +120,11 @@ impl Stores<'_> {
             }
         }
         let unknown = jobs.iter().filter(|job| job.launch.is_none());
-        survey.remarks.extend(unknown.map(|job| {
+        inspection.remarks.extend(unknown.map(|job| {
             let key = &job.key;
             format!("\"{key}\" is not declared, because its store is known only when its line runs")
         }));
-        Ok(survey)
+        Ok(inspection)
     }
 
     /// Names the keys that have lost their lines, when no line is left that uses their store. Such a crontab
@@ -148,7 +150,7 @@ impl Stores<'_> {
         let mut count = 0;
         for (launch, indices) in by_launch(jobs, self.machine) {
             as_cron(launch, &self.account(launch)?, self.console, |session| {
-                // The survey has printed the warnings about the settings.
+                // The inspection has printed the warnings about the settings.
                 fork::release_streams();
                 let own = indices.iter().map(|index| &jobs[*index]);
                 declare::declare(session, own, &self.declarer)?;
