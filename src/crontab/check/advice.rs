@@ -59,6 +59,9 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::Replaced { job, by } => {
             format!("dblock sees the exit status of {by}, not of {job}, {HIDDEN}")
         }
+        Cause::Handled { job, by } => {
+            format!("if {job} fails, dblock sees the exit status of {by}, {HIDDEN}")
+        }
         Cause::Background { job } => format!(
             "dblock sees the exit status of the shell, not of {job} in the background, {HIDDEN}"
         ),
@@ -73,17 +76,28 @@ fn describe(wrong: &WrongStatus) -> String {
     };
     let remedy = match &wrong.entry {
         Ok(entry) => {
-            let hook = "a hook ends after 10 s, so leave an upload as it is; once every host has \
-                        dblock 0.2.4 or newer, ";
-            let hook = if wrong.needs_on_success { hook } else { "" };
-            let secrets = ", with your secrets in place of ***";
-            let secrets = if entry.contains("***") { secrets } else { "" };
-            format!("{hook}write instead{secrets}:")
+            let mut remedy = String::new();
+            if wrong.needs_on_success {
+                remedy += "a hook ends after 10 s, so an upload or other work has to stay as it is; \
+                           once every host has dblock 0.2.4 or newer, ";
+            }
+            if let Cause::Handled { job, .. } = &wrong.cause {
+                remedy += &format!("unless {job} is only a check that may fail, ");
+            }
+            if entry.contains("***") {
+                remedy += "with each secret and its quotes copied in place of ***, ";
+            }
+            remedy + "write instead:"
         }
         Err(Obstacle::FailsUnderPipefail(program)) => format!(
-            "with pipefail, {program} could make a good run fail, so keep the key, and let the job \
-             write to a file that {program} reads afterwards: JOB >FILE; s=$?; …; exit $s"
+            "with pipefail, {program} could make a good run fail, so keep the key, remove any \
+             --success-exit that was meant for {program}, and use a file in place of the pipe: \
+             JOB >FILE; s=$?; …; exit $s"
         ),
+        Err(Obstacle::UnclearJob) => {
+            "if that is the job, keep the key, and exit with its status: JOB; s=$?; …; exit $s"
+                .to_owned()
+        }
         Err(Obstacle::Parallel) => {
             "give each program an entry of its own, or keep the key and wait for the job: \
              JOB & p=$!; …; wait $p"

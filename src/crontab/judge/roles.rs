@@ -2,19 +2,19 @@
 
 use super::doubts::{FILTERS, is_test};
 use crate::crontab::read::command::{is_built_in, is_preparation};
-use crate::crontab::read::shell::{ShellToken, TokenKind};
+use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
 
 /// How likely a command is to be the job itself, from the least likely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::crontab) enum Role {
-    /// Such as `cd`, `echo` or a test. Its status says nothing about the job.
+    /// Such as `cd`, `echo`, `date` or a test. Its status says nothing about the job.
     Incidental,
     /// A request with curl or wget that neither sends nor saves a file.
     Ping,
-    /// Any other program of the system. It is the job unless there is a better candidate: in
-    /// `date; /opt/report.sh` it is not.
+    /// Any other program of the system. It may be the job, unless there is a better candidate: in
+    /// `rm -f old; /opt/report.sh` it is not.
     SystemProgram,
     /// One of the user's own programs, or one whose output is kept in a file.
     Job,
@@ -40,7 +40,15 @@ impl Pipeline<'_> {
         if self.is_negated {
             return Role::Incidental;
         }
-        highest(self.commands.iter().map(Command::role))
+        let role = highest(self.commands.iter().map(Command::role));
+        // As in `pg_dump | gzip >FILE`.
+        let keeps_output = matches!(&self.commands[..], [first, .., last]
+            if first.role() > Role::Incidental && writes_file(last.tokens));
+        if keeps_output { Role::Job } else { role }
+    }
+
+    pub(in crate::crontab) fn has_test(&self) -> bool {
+        steps(self.tokens).iter().any(is_test)
     }
 
     /// Returns whether it is one of these commands, and nothing else.
@@ -62,6 +70,18 @@ pub(in crate::crontab) struct Parts<'a, 't> {
     pub pings: &'a [Pipeline<'t>],
     /// All that follows the first `||` after the work.
     pub handlers: &'a [Pipeline<'t>],
+}
+
+impl Parts<'_, '_> {
+    /// Returns whether the work depends on a test, as in `test -f FILE && JOB`. The whole then fails
+    /// when there is nothing to do.
+    pub(in crate::crontab) fn is_guarded(&self) -> bool {
+        let follows_success = self
+            .work
+            .first()
+            .is_some_and(|first| !first.runs_on_failure);
+        follows_success && self.preparation.iter().any(Pipeline::has_test)
+    }
 }
 
 impl<'t> AndOr<'t> {
@@ -106,10 +126,10 @@ fn highest(roles: impl Iterator<Item = Role>) -> Role {
     roles.max().unwrap_or(Role::Incidental)
 }
 
-fn role_of_step(step: &ShellStep, writes_file: bool) -> Role {
+pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> Role {
     let is_of_shell = is_built_in(&step.words[0].text) || is_preparation(&step.words);
     let is_filter = FILTERS.contains(&step.program());
-    if is_of_shell || is_filter || is_test(step) {
+    if is_of_shell || is_filter || step.is_one_of("date") || is_test(step) {
         return Role::Incidental;
     }
     if step.is_one_of("curl wget") && !writes_file && !transfers_file(step) {
@@ -125,12 +145,11 @@ fn role_of_step(step: &ShellStep, writes_file: bool) -> Role {
     }
 }
 
-/// Returns whether a command replaces a file with its standard output. A log would be appended to.
+/// Returns whether a command keeps its standard output in a file other than a log.
 fn writes_file(tokens: &[ShellToken]) -> bool {
     tokens.windows(2).any(|pair| {
-        let is_plain_redirection =
-            pair[0].kind == TokenKind::Redirection && pair[0].span.len() == 1;
-        is_plain_redirection && pair[0].text == ">" && is_file(&pair[1].text)
+        let [operator, file] = pair else { return false };
+        operator.redirects_output() && is_file(&file.text) && !file.text.contains("log")
     })
 }
 
@@ -141,20 +160,38 @@ fn is_file(path: &str) -> bool {
 /// Returns whether curl or wget is told to upload a file, or to save one.
 fn transfers_file(request: &ShellStep) -> bool {
     let (takes_file, implies_file) = match request.program() {
-        "curl" => ("-T -o --upload-file --output", "-F -O --form --remote-name"),
+        "curl" => (
+            "-T -o --upload-file --output",
+            "-F -K -O --config --form --remote-name",
+        ),
         _ => (
             "-O -P --output-document --directory-prefix --post-file --body-file",
             "-m -r -N --mirror --recursive",
         ),
     };
     let words = Vec::from_iter(request.arguments());
+    let names_output = |word: &&str| {
+        *word == "--spider" || value_of_option("-O --output-document", word, "").is_some()
+    };
+    let saves_by_default = request.program() == "wget" && !words.iter().any(names_output);
     words.iter().enumerate().any(|(at, word)| {
         let next = words.get(at + 1).copied().unwrap_or_default();
-        let sends_contents = word.starts_with('@') || word.contains("=@");
-        sends_contents
+        let reads_file = ["=@", "$(cat ", "`cat ", "$(<"]
+            .iter()
+            .any(|form| word.contains(form));
+        word.starts_with('@')
+            || reads_file
+            || (saves_by_default && is_url_of_file(word))
             || value_of_option(implies_file, word, next).is_some()
             || value_of_option(takes_file, word, next).is_some_and(is_file)
     })
+}
+
+/// Returns whether the path of a URL ends in a name such as `data.csv`.
+fn is_url_of_file(word: &str) -> bool {
+    let address = word.split('?').next().and_then(|url| url.split_once("://"));
+    let name = address.and_then(|(_, rest)| rest.rsplit_once('/'));
+    name.is_some_and(|(_, name)| name.contains('.'))
 }
 
 /// Returns what follows one of these options, if the word has one: the rest of the word, or the next word.

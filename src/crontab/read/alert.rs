@@ -2,7 +2,7 @@
 
 use super::arguments::position_of_dblock;
 use super::job_line::JobLine;
-use super::shell::{ShellToken, TokenKind};
+use super::shell::ShellToken;
 
 /// Why nobody gets what an entry prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +34,7 @@ pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarde
     if rest.iter().any(may_deliver) {
         return None;
     }
-    let redirects_output = |operator: &ShellToken| {
-        let written = job.written(operator).trim_start_matches(['1', '&']);
-        operator.kind == TokenKind::Redirection && [">", ">>"].contains(&written)
-    };
-    match rest.windows(2).rfind(|pair| redirects_output(&pair[0])) {
+    match rest.windows(2).rfind(|pair| pair[0].redirects_output()) {
         Some(pair) => (pair[1].text == "/dev/null").then_some(Discarded::DevNull),
         None if has_empty_mailto(job) => Some(Discarded::EmptyMailto),
         None => (job.head.split_whitespace().next_back() == Some("-n"))

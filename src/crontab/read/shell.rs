@@ -16,6 +16,8 @@ pub(in crate::crontab) struct ShellToken {
     /// A word without its quotes, or an operator without the number of its descriptor.
     pub text: String,
     pub kind: TokenKind,
+    /// The number before a redirection, as in `2>`.
+    pub descriptor: Option<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,13 +44,20 @@ impl ShellToken {
         self.is_control() && operators.contains(&&*self.text)
     }
 
+    /// Returns whether it sends standard output to the file that follows it.
+    pub(in crate::crontab) fn redirects_output(&self) -> bool {
+        self.kind == TokenKind::Redirection
+            && [">", ">>", "&>", "&>>"].contains(&&*self.text)
+            && matches!(self.descriptor, None | Some(1))
+    }
+
     /// Returns the text after the last slash.
     pub(in crate::crontab) fn file_name(&self) -> &str {
         self.text.rsplit('/').next().unwrap_or_default()
     }
 
     /// Returns whether it may have a variable, a command or a list in braces, which the shell replaces.
-    pub(super) fn has_substitution(&self) -> bool {
+    pub(in crate::crontab) fn has_substitution(&self) -> bool {
         self.kind == TokenKind::Expanded && self.text.contains(['$', '`', '{'])
     }
 
@@ -73,7 +82,16 @@ pub(in crate::crontab) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
         let (length, text, kind) = operator(rest).or_else(|| word(rest))?;
         let span = at..at + length;
         at = span.end;
-        tokens.push(ShellToken { span, text, kind });
+        let number = rest[..length]
+            .strip_suffix(&*text)
+            .filter(|_| kind == TokenKind::Redirection);
+        let descriptor = number.and_then(|digits| digits.parse().ok());
+        tokens.push(ShellToken {
+            span,
+            text,
+            kind,
+            descriptor,
+        });
     }
 }
 

@@ -27,10 +27,18 @@ const REPLACEMENTS: &str = r#"
     flock /l -c 'JOB | ts'             => -- flock /l -c 'bash -o pipefail -c '"'"'JOB | ts'"'"''
     JOB || echo failed                 => -- /bin/sh -c 'JOB || { s=$?; echo failed; exit $s; }'
     JOB || curl https://a/$?           => -- /bin/sh -c 'JOB || { s=$?; curl https://a/$s; exit $s; }'
-    pg_dump db || /opt/page            => -- /bin/sh -c 'pg_dump db || { s=$?; /opt/page; exit $s; }'
+    pg_dump db || mail ops             => -- /bin/sh -c 'pg_dump db || { s=$?; mail ops; exit $s; }'
+    date; dump >>log; date             => -- /bin/sh -c 'date; dump >>log; s=$?; date; exit $s'
+    dump; curl https://a/$?            => -- /bin/sh -c 'dump; s=$?; curl https://a/$s; exit $s'
+    JOB; echo $?; /opt/other           => -- /bin/sh -c 'JOB; s=$?; echo $s; /opt/other || s=$?; exit $s'
+    dump | gzip >d && ls d* | xargs ln => -- bash -o pipefail -c 'dump | gzip >d && (set +o pipefail; ls d* | xargs ln)'
+    JOB | mail -s "head count" ops     => -- bash -o pipefail -c 'JOB | mail -s "head count" ops'
+    cd /srv && JOB && curl https://a/$(wc -l <f) => -- /bin/sh -c 'cd /srv && JOB && { curl https://a/$(wc -l <f) || true; }'
+    bash -c 'JOB && curl u &>/dev/null' => -- bash -c 'JOB && { curl u &>/dev/null || true; }'
     JOB; curl https://a/$?             => -- /bin/sh -c 'JOB; s=$?; curl https://a/$s; exit $s'
     JOB $s; echo "$?x" \$?             => -- /bin/sh -c 'JOB $s; rc=$?; echo "${rc}x" \$?; exit $rc'
     curl https://a/go; JOB; echo done  => -- /bin/sh -c 'curl https://a/go; JOB; s=$?; echo done; exit $s'
+    JOB; curl https://hc-ping.com/0b1c2d3e-0000-4000-8000-0b1c2d3e4f5a/$? => -- /bin/sh -c 'JOB; s=$?; (exit $s); curl https://hc-ping.com/***; exit $s'
     JOB; /opt/other                    => -- /bin/sh -c 'JOB; s=$?; /opt/other || s=$?; exit $s'
     JOB; [ $? = 0 ] || mail ops        => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || mail ops; exit $s'
     JOB; if [ $? = 0 ]; then a; fi     => -- /bin/sh -c 'JOB; s=$?; if [ $s = 0 ]; then a; fi; exit $s'
@@ -45,7 +53,7 @@ const REPLACEMENTS: &str = r#"
     JOB && curl https://a &>/dev/null  => --on-success 'curl https://a >/dev/null 2>&1' -- JOB
     cd /srv && JOB && curl -m 5 https://a => --on-success 'curl -m 5 https://a' -- /bin/sh -c 'cd /srv && JOB'
     JOB | ts && curl https://a         => --on-success 'curl https://a' -- bash -o pipefail -c 'JOB | ts'
-    cd /srv && JOB && curl -K ping     => -- /bin/sh -c 'cd /srv && JOB && { curl -K ping || true; }'
+    cd /srv && JOB && curl u >>log     => -- /bin/sh -c 'cd /srv && JOB && { curl u >>log || true; }'
     . /etc/env; JOB && curl $URL       => -- /bin/sh -c '. /etc/env; JOB && { curl $URL || true; }'
     JOB && curl https://a || curl https://b => -- /bin/sh -c 'JOB && { curl https://a || true; } || { s=$?; curl https://b; exit $s; }'
     [ $(date +\%u) = 7 ] && JOB && curl https://a => -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { JOB && { curl https://a || true; }; }'
@@ -102,6 +110,21 @@ fn undoing_puts_a_ping_back_behind_its_job() {
 }
 
 #[test]
+fn undoing_warns_if_another_conversion_would_change_the_key() {
+    let text = converted_entry("JOB | logger\n");
+    let edited = advice_for(&text)[0].entry.clone().expect(&text) + "\n";
+    for (text, warns) in [(text, false), (edited, true)] {
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        let notes = undo(&table).expect(&text).notes;
+        assert_eq!(
+            notes[0].text.contains("'# dblock: --key job-"),
+            warns,
+            "{notes:?}"
+        );
+    }
+}
+
+#[test]
 fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
     let table = r#"
         JOB | gzip | logger                    => status of logger, not of job
@@ -114,6 +137,24 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB & /opt/other & wait                => an entry of its own
         JOB || echo no && /opt/more            => into a script
         sh -c "JOB $X; echo done"              => into a script
+        JOB | sed 10q                          => with pipefail, sed could
+        f=$(ls | head -1) && JOB $f | logger   => with pipefail, head could
+        JOB || /opt/page                       => unless job is only a check
+        rm -f old; rsync a b                   => if that is the job
+        logger start; curl https://a/cron.php  => if that is the job
+        curl https://a/health || JOB           => if that is the job
+        test -f x && JOB || echo skipped       => if that is the job
+        test -f x && JOB; echo done            => if that is the job
+        for d in a b; do JOB $d | gzip; done   => status of gzip, not of job
+        bash -c 'JOB | ts; a ${PIPESTATUS[0]}' => into a script
+        bash -c 'JOB | ts; exit $PIPESTATUS'   =>
+        rsync a b || [ $? -eq 24 ]             =>
+        date; curl https://a/cron.php          =>
+        date >>log && curl https://a/cron.php  =>
+        JOB && ls *.bak | xargs rm             =>
+        JOB && wget -q https://a/data.csv      =>
+        JOB && curl https://a >>data.csv       =>
+        JOB && curl -d "$(cat out)" https://a  =>
         JOB                                    =>
         cd /srv && JOB >>log 2>&1              =>
         sleep 5; JOB                           =>
@@ -166,6 +207,16 @@ fn the_entry_to_write_instead_shows_no_secret() {
         let said = advice_for(&converted_entry(command))[0].in_one_line().text;
         assert!(!said.contains("sesame") && said.contains("***"), "{said}");
     }
+}
+
+#[test]
+fn a_mask_stands_for_a_secret_with_all_its_quotes() {
+    let text = converted_entry("mysqldump -p'pa$word' db | gzip >/dump\n");
+    let entry = advice_for(&text)[0].entry.clone().expect(&text);
+    assert!(
+        entry.ends_with("-c 'mysqldump -p*** db | gzip >/dump'"),
+        "{entry}"
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::keys::{JobKey, Keys};
+use super::keys::{JobKey, Keys, is_key_of};
 use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper};
 use crate::crontab::host::CronHost;
@@ -298,6 +298,10 @@ fn advice_to_retire(locked: &Locked<'_>) -> String {
 }
 
 fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
+    job.command[..locked.program.span.start].to_owned() + &command_without_dblock(job, locked)
+}
+
+fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
     let mut command = command::original(job, locked.command);
     // A ping has to go on without dblock. But one that a comment has added stays in the comment.
     let comment_has_hook = job
@@ -307,7 +311,7 @@ fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
         let hook = job.escaped(&hook.replace("\\%", "%"));
         command = command::one_after_the_other(&command, &hook);
     }
-    job.command[..locked.program.span.start].to_owned() + &command
+    command
 }
 
 /// Returns the crontab without what [`convert`] has added.
@@ -318,7 +322,13 @@ pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
         match Locked::of(job) {
             Some(locked) if locked.is_converted(job, &named) => {
                 let key = locked.value("key").unwrap_or_default();
-                let summary = format!("runs on each host again; its key was {key}");
+                let mut summary = format!("runs on each host again; its key was {key}");
+                if !is_key_of(key, job, &command_without_dblock(job, &locked)) {
+                    summary += &format!(
+                        "; warning: another conversion may give it a new key, and it would then run \
+                         twice, so first put '# dblock: --key {key}' above it"
+                    );
+                }
                 changes.set(job, unwrapped(job, &locked), &summary)?;
             }
             Some(_) => changes.note(job, "left as it is, because it was written by hand"),

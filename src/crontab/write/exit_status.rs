@@ -3,6 +3,9 @@
 //! Cron never looks at the status, so people end their entries in anything. dblock records it as
 //! the job's result. The conversion itself never applies these changes: they are only suggested.
 
+mod hook;
+mod names;
+mod pipefail;
 mod script;
 
 use self::script::{Context, Script};
@@ -11,15 +14,17 @@ use crate::crontab::read::command::{are_plain_words, script_of_conversion};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::passwords::without_piped_password;
-use crate::crontab::read::shell::{self, quoted};
+use crate::crontab::read::shell::{self, quoted, unquoted};
 use crate::crontab::read::syntax::span_of;
 use crate::masking::without_passwords;
 
 /// One reason why the status of a command is not its job's. The names are those of programs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Cause {
-    /// The status of a later command replaces it, after a pipe, `||` or `;`.
+    /// The status of a later command replaces it, after a pipe or `;`.
     Replaced { job: String, by: String },
+    /// The same after `||`. That is right if the first command is only a check.
+    Handled { job: String, by: String },
     /// The shell does not wait for the job.
     Background { job: String },
     /// The same, because dash reads `&>` as `&` and `>`.
@@ -33,6 +38,8 @@ pub(in crate::crontab) enum Cause {
 pub(in crate::crontab) enum Obstacle {
     /// With `pipefail`, this program would make a good run fail.
     FailsUnderPipefail(String),
+    /// Another of its programs may be the job, or a test decides whether the job runs.
+    UnclearJob,
     /// Several commands run at the same time.
     Parallel,
     /// The quoting or the operators allow no change that is certain to keep the meaning.
@@ -69,9 +76,9 @@ pub(in crate::crontab) fn wrong_status(
             let options = job.command[..span.start].trim_end();
             let mut start = options.trim_end_matches("--").trim_end().to_owned();
             if let Some(hook) = &context.hook {
-                start += &format!(" --on-success {}", quoted(hook));
+                start += &format!(" --on-success {}", quoted(&without_passwords(hook)));
             }
-            let command = without_needless_shell(job, command, host);
+            let command = with_masked_script(&without_needless_shell(job, command, host));
             let after = &job.command[span.end..];
             Ok(entry(job, &format!("{start} -- {command}{after}")))
         }
@@ -92,6 +99,17 @@ fn without_needless_shell(job: &JobLine<'_>, command: String, host: &dyn CronHos
         })
     });
     plain_script.unwrap_or(command)
+}
+
+/// Masks the script at the end of a command by itself, so that a mask stands for a secret together
+/// with its quotes, and not for a part of them.
+fn with_masked_script(command: &str) -> String {
+    let last = shell::tokens(command).and_then(|mut tokens| tokens.pop());
+    let start = last.map_or(0, |word| word.span.start);
+    match unquoted(&command[start..]) {
+        Some(script) => command[..start].to_owned() + &quoted(&without_passwords(&script)),
+        None => command.to_owned(),
+    }
 }
 
 fn entry(job: &JobLine<'_>, command: &str) -> String {

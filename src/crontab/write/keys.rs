@@ -9,7 +9,7 @@ use crate::crontab::read::directives::{named_key, named_keys};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::naming;
-use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::table::Table;
 
 /// How many keys are tried for one job: many times the number of checksums.
@@ -68,9 +68,7 @@ impl Keys {
             let key = key.clone();
             return Ok(JobKey { key, former: None });
         }
-        // The checksum of this text is part of the key, so no version may change it.
-        let words = Vec::from_iter(tokens.iter().map(|token| job.written(token)));
-        let identity = [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n");
+        let identity = identity(job, job.command, tokens);
         let (name, former) = naming::names_of(tokens, has_password);
         let name = prefix.to_owned() + &name;
         let checksum = self.free_checksum(&name, identity).ok_or_else(|| {
@@ -118,6 +116,20 @@ impl Keys {
         }
         None
     }
+}
+
+/// Returns the text whose checksum is part of a key, so no version may change it. The `tokens` are
+/// those of `command`.
+fn identity(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
+    let words = Vec::from_iter(tokens.iter().map(|token| &command[token.span.clone()]));
+    [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
+}
+
+/// Returns whether a conversion would certainly give this key to a job with this command again.
+pub(super) fn is_key_of(key: &str, job: &JobLine<'_>, command: &str) -> bool {
+    let tokens = shell::tokens(command).unwrap_or_default();
+    let checksum = crc32fast::hash(identity(job, command, &tokens).as_bytes());
+    named_key(job).is_some() || key == naming::key(naming::without_checksum(key), checksum)
 }
 
 /// Returns all that decides what a line does. Lines that agree in it are one job.

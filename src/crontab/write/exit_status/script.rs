@@ -1,22 +1,22 @@
 //! Walks through one shell script, and makes each construct around its main program keep the status.
 
-use super::{Cause, Obstacle};
-use crate::cli::CrontabFormat as Format;
+use super::names::{first_program, last_program, main_program, name_of_work};
+use super::pipefail::{program_that_would_fail, shell_with_pipefail};
+use super::{Cause, Obstacle, hook};
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::{FILTERS, is_test};
-use crate::crontab::judge::roles::{Parts, Role, position_of_job};
-use crate::crontab::read::command::is_built_in;
+use crate::crontab::judge::doubts::is_test;
+use crate::crontab::judge::roles::{Parts, Role, position_of_job, role_of_step};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{ShellCall, ShellStep, is_among, shell_call, steps};
+use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
 use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind, Pipeline, span_of};
 use crate::crontab::write::edits::Edits;
+use crate::masking::without_passwords;
 
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
 
-/// The shells that are certain to have `-o pipefail`.
-const SHELLS_WITH_PIPEFAIL: &str = "ash bash ksh zsh";
+const TESTS: &str = "test [ [[";
 
 /// What all scripts of one entry share, and what has been found in them.
 pub(super) struct Context<'a> {
@@ -39,21 +39,6 @@ impl<'a> Context<'a> {
             obstacle: None,
             hook: None,
         }
-    }
-
-    /// Returns what has to stand in place of a shell's name for it to have `pipefail`.
-    fn shell_with_pipefail(&self, shell: &str) -> String {
-        let name = shell.rsplit('/').next().unwrap_or_default();
-        let lacks_bash = !self.host.finds("bash", self.job.path());
-        let is_ash = self.job.format == Format::Busybox && lacks_bash;
-        let program = if is_among(SHELLS_WITH_PIPEFAIL, name) || is_ash {
-            shell
-        } else if lacks_bash && self.host.finds("/bin/bash", "") {
-            "/bin/bash"
-        } else {
-            "bash"
-        };
-        format!("{program} -o pipefail")
     }
 }
 
@@ -82,6 +67,8 @@ pub(super) struct Script<'s, 'a> {
     edits: Edits,
     /// The name of the variable that keeps the status.
     variable: &'static str,
+    /// The name of its shell.
+    shell: String,
     has_pipefail: bool,
     has_errexit: bool,
     needs_pipefail: bool,
@@ -102,6 +89,7 @@ impl<'s, 'a> Script<'s, 'a> {
             context,
             depth,
             edits: Edits::default(),
+            shell: String::new(),
             has_pipefail: false,
             has_errexit: false,
             needs_pipefail: false,
@@ -144,6 +132,14 @@ impl<'s, 'a> Script<'s, 'a> {
         let Some(list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
             return;
         };
+        // Whoever reads these statuses knows of pipes, and any further command would reset them.
+        let reads_pipestatus = text.to_lowercase().contains("pipestatus");
+        if reads_pipestatus && steps(&tokens).iter().any(|step| step.is_one_of("exit")) {
+            return;
+        }
+        if reads_pipestatus {
+            self.give_up(Obstacle::TooIntricate);
+        }
         let job = self.context.job;
         let is_dash = self.context.host.is_dash(&call.program.text, job.path());
         let sets = |fits: fn(&str) -> bool| {
@@ -151,6 +147,7 @@ impl<'s, 'a> Script<'s, 'a> {
             settings.any(|step| step.is_one_of("set") && step.arguments().any(fits))
         };
         let mut inner = Script::new(text, self.context, self.depth + 1);
+        inner.shell = call.program.file_name().to_owned();
         inner.has_pipefail = call.has_option("pipefail") || sets(|word| word == "pipefail");
         inner.has_errexit = call.has_flag('e')
             || call.has_option("errexit")
@@ -172,11 +169,11 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         if needs_pipefail && call.is_shell() {
             let name = &self.text[call.program.span.clone()];
-            let shell = self.context.shell_with_pipefail(name);
+            let shell = shell_with_pipefail(name, job, self.context.host);
             self.edits.replace(call.program.span.clone(), shell);
         } else if needs_pipefail {
             // flock and su choose the shell themselves.
-            let shell = self.context.shell_with_pipefail("sh");
+            let shell = shell_with_pipefail("sh", job, self.context.host);
             match unquoted(&word) {
                 Some(_) => word = quoted(&format!("{shell} -c {word}")),
                 None => self.give_up(Obstacle::TooIntricate),
@@ -210,7 +207,7 @@ impl<'s, 'a> Script<'s, 'a> {
         let (before, job, later) = (&list[..main], &list[main], &list[main + 1..]);
         let Some(last) = later.last() else {
             self.background(job);
-            return self.and_or(job, before, position);
+            return self.and_or(job, before, job.role(), position);
         };
         if ignores_all_failures(last) {
             return;
@@ -227,14 +224,29 @@ impl<'s, 'a> Script<'s, 'a> {
             }
             return;
         }
-        self.and_or(job, before, Position::Within);
+        self.and_or(job, before, job.role(), Position::Within);
         if !self.has_errexit && !sets_status_itself(&list[main..]) {
             self.found(Cause::Replaced {
                 job: name_of_work(job),
                 by: last_program(last.tokens),
             });
+            if job.parts().is_guarded() || !self.is_clearly_the_job(job, later) {
+                self.give_up(Obstacle::UnclearJob);
+            }
             self.keep_status_until_end(job, later, position);
         }
+    }
+
+    /// Returns whether the main program of a list stands out from the later ones. `rm -f old; rsync …`
+    /// and `rsync …; rm -f old` look alike.
+    fn is_clearly_the_job(&self, job: &AndOr<'_>, later: &[AndOr<'_>]) -> bool {
+        job.role() == Role::Job
+            || later.iter().all(|it| it.role() == Role::Incidental)
+            || later.first().is_some_and(|next| self.reads_status(next))
+    }
+
+    fn reads_status(&self, command: &AndOr<'_>) -> bool {
+        self.text[span_of(command.tokens)].contains("$?")
     }
 
     /// Turns `JOB; LATER` into `JOB; s=$?; LATER; exit $s`.
@@ -243,25 +255,23 @@ impl<'s, 'a> Script<'s, 'a> {
         let mut end = span_of(job.tokens).end;
         self.edits.insert(end, format!("; {variable}=$?"));
         let mut follows_work = true;
-        let mut only_reports = false;
+        let mut has_read_status = false;
         let mut separator = ";";
         for (at, command) in later.iter().enumerate() {
-            // From the first look at the status on, the commands are about the job's result.
-            only_reports |= self.text[span_of(command.tokens)].contains("$?");
             if follows_work {
                 self.read_kept_status(command.tokens);
             }
-            // In `date; rsync …` the later command is the real job. Its failure has always counted
-            // if it is the last, and must go on counting.
-            let is_last = at + 1 == later.len();
-            let is_unconditional_job =
-                command.role() == Role::Job && !steps(command.tokens).iter().any(is_test);
-            let counts = !only_reports
-                && command.ampersand.is_none()
-                && (is_unconditional_job || (is_last && command.role() > Role::Ping));
+            has_read_status |= self.reads_status(command);
+            let has_test = steps(command.tokens).iter().any(is_test);
+            let only_reports = self.reads_status(command) || (has_read_status && has_test);
+            // A further job counts too. So does any program at the end, whose failure has always counted.
+            let is_further_job = command.role() == Role::Job && !has_test;
+            let is_last_program = at + 1 == later.len() && command.role() > Role::Ping;
+            let counts =
+                (is_further_job || is_last_program) && !only_reports && command.ampersand.is_none();
             end = span_of(command.tokens).end;
             if counts {
-                self.and_or(command, &[], Position::Within);
+                self.and_or(command, &[], job.role(), Position::Within);
                 self.edits.insert(end, format!(" || {variable}=$?"));
             }
             follows_work = counts;
@@ -285,8 +295,23 @@ impl<'s, 'a> Script<'s, 'a> {
     /// Makes the first command among these tokens read the kept status in place of `$?`, which is 0
     /// after the assignment.
     fn read_kept_status(&mut self, tokens: &[ShellToken]) {
-        let first_command = tokens.iter().take_while(|it| !it.is(&[";", "&&", "||"]));
-        for word in first_command.filter(|token| token.kind == TokenKind::Expanded) {
+        let length = tokens
+            .iter()
+            .take_while(|it| !it.is(&[";", "&&", "||"]))
+            .count();
+        let command = &tokens[..length];
+        let written = &self.text[span_of(command)];
+        // The user copies what is masked from the present entry, so that part has to work as it is.
+        let uses = |text: &str| text.matches("$?").count();
+        if uses(&without_passwords(written)) < uses(written) {
+            let restore = format!("(exit ${}); ", self.variable);
+            self.edits.insert(span_of(command).start, restore);
+            if self.has_errexit {
+                self.give_up(Obstacle::TooIntricate);
+            }
+            return;
+        }
+        for word in command.iter().filter(|it| it.kind == TokenKind::Expanded) {
             let written = &self.text[word.span.clone()];
             let rewritten = shell::with_variable_for_status(written, self.variable);
             if rewritten != written {
@@ -312,12 +337,24 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     /// Rewrites pipelines that are joined by `&&` and `||`, and follow the commands `before`.
-    fn and_or(&mut self, and_or: &AndOr<'_>, before: &[AndOr<'_>], position: Position) {
+    /// `main_role` is that of the main program of their list.
+    fn and_or(
+        &mut self,
+        and_or: &AndOr<'_>,
+        before: &[AndOr<'_>],
+        main_role: Role,
+        position: Position,
+    ) {
         let parts = and_or.parts();
         let ends_with_work = parts.pings.is_empty() && parts.handlers.is_empty();
         for (at, pipeline) in parts.work.iter().enumerate() {
             let is_last = ends_with_work && at + 1 == parts.work.len();
-            self.pipeline(pipeline, position.of_part(is_last));
+            let follows_job = at > 0 || self.context.cause.is_some();
+            if follows_job && pipeline.role() < main_role && pipeline.commands.len() > 1 {
+                self.exempt_from_pipefail(pipeline);
+            } else {
+                self.pipeline(pipeline, position.of_part(is_last));
+            }
         }
         let job = name_of_work(and_or);
         if let (Some(first), Some(last)) = (parts.pings.first(), parts.pings.last()) {
@@ -329,7 +366,7 @@ impl<'s, 'a> Script<'s, 'a> {
             let end = span_of(last.tokens).end;
             if position == Position::EndOfJob
                 && self.context.may_add_hook
-                && pings_can_be_hook(&parts, before)
+                && hook::can_replace_pings(&parts, before, &self.shell)
                 && let Some(work) = parts.work.last()
             {
                 let cut = self.edits.cut(self.text, span_of(work.tokens).end..end);
@@ -352,11 +389,21 @@ impl<'s, 'a> Script<'s, 'a> {
         let main_words = work.first().map(words);
         let mut handling = parts.handlers.iter().flat_map(|it| steps(it.tokens));
         let is_retry = |step: &ShellStep| Some(words(step)) == main_words;
-        if handling.any(|step| step.is_one_of("exit false") || is_retry(&step)) {
+        // As in `rsync … || [ $? = 24 ]`.
+        let accepts_some_statuses = last.is_only(TESTS);
+        if accepts_some_statuses
+            || handling.any(|step| step.is_one_of("exit false") || is_retry(&step))
+        {
             return;
         }
         let by = last_program(last.tokens);
-        self.found(Cause::Replaced { job, by });
+        self.found(Cause::Handled { job, by });
+        // As in `curl URL/health || /opt/restart`.
+        let has_job =
+            |pipelines: &[Pipeline<'_>]| pipelines.iter().any(|it| it.role() == Role::Job);
+        if parts.is_guarded() || (has_job(parts.handlers) && !has_job(parts.work)) {
+            self.give_up(Obstacle::UnclearJob);
+        }
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
         if !parts.handlers.iter().all(|it| it.runs_on_failure) {
             self.give_up(Obstacle::TooIntricate);
@@ -366,6 +413,15 @@ impl<'s, 'a> Script<'s, 'a> {
         self.read_kept_status(first.tokens);
         let closing = format!("; {}; }}", self.exit(position));
         self.edits.insert(span_of(last.tokens).end, closing);
+    }
+
+    /// Keeps the status of a pipe that only tidies up, such as `ls *.old | xargs rm`, as it has been.
+    fn exempt_from_pipefail(&mut self, pipeline: &Pipeline<'_>) {
+        if self.needs_pipefail {
+            let span = span_of(pipeline.tokens);
+            self.edits.insert(span.start, "(set +o pipefail; ");
+            self.edits.insert(span.end, ")");
+        }
     }
 
     fn pipeline(&mut self, pipeline: &Pipeline<'_>, position: Position) {
@@ -384,9 +440,9 @@ impl<'s, 'a> Script<'s, 'a> {
                 by: last_program(last.tokens),
             });
             if !self.needs_pipefail
-                && let Some(program) = fails_under_pipefail(self.text)
+                && let Some(program) = program_that_would_fail(self.text)
             {
-                self.give_up(Obstacle::FailsUnderPipefail(program.to_owned()));
+                self.give_up(Obstacle::FailsUnderPipefail(program));
             }
             self.needs_pipefail = true;
         }
@@ -404,8 +460,27 @@ impl<'s, 'a> Script<'s, 'a> {
                         self.shell_call(&call, Position::EndOfShell);
                     }
                 }
-                CommandKind::Compound => {}
+                CommandKind::Compound => self.compound(command),
             }
+        }
+    }
+
+    /// Finds a pipe within `if` or a loop. Its status may get lost in further ways there.
+    fn compound(&mut self, command: &Command<'_>) {
+        let steps = steps(command.tokens);
+        let is_hidden = |step: &ShellStep| {
+            step.operator_after == "|"
+                && !step.is_condition
+                && role_of_step(step, false) > Role::Ping
+        };
+        if !self.has_pipefail
+            && let Some(pair) = steps.windows(2).find(|pair| is_hidden(&pair[0]))
+        {
+            self.found(Cause::Replaced {
+                job: first_program(&pair[0].words),
+                by: first_program(&pair[1].words),
+            });
+            self.give_up(Obstacle::TooIntricate);
         }
     }
 }
@@ -419,87 +494,6 @@ fn ignores_all_failures(last: &AndOr<'_>) -> bool {
 /// Returns whether a list that begins with the job calls `exit`, or ends in a test such as `[ $? -le 1 ]`.
 fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
     let exits = |it: &AndOr<'_>| steps(it.tokens).iter().any(|step| step.is_one_of("exit"));
-    let is_one_test =
-        |it: &AndOr<'_>| matches!(&it.pipelines[..], [only] if only.is_only("test [ [["));
+    let is_one_test = |it: &AndOr<'_>| matches!(&it.pipelines[..], [only] if only.is_only(TESTS));
     list.iter().any(exits) || list.last().is_some_and(is_one_test)
-}
-
-/// Returns a program in a script that fails, or makes its writer fail, although all is well. It
-/// searches the text, because `pipefail` also applies within a command substitution.
-fn fails_under_pipefail(script: &str) -> Option<&str> {
-    let is_separator = |letter: char| !letter.is_alphanumeric() && !"-_.=".contains(letter);
-    let mut words = script.split(is_separator);
-    words.find(|word| FILTERS.contains(word) || is_among("head yes", word))
-}
-
-/// Returns whether the pings do the same as a hook, which has dblock's directory and variables, and
-/// follows each success.
-fn pings_can_be_hook(parts: &Parts<'_, '_>, before: &[AndOr<'_>]) -> bool {
-    let pipelines = || parts.preparation.iter().chain(parts.work);
-    // In `JOB && PING || HANDLER`, a handler that succeeds would bring the hook about.
-    if !parts.handlers.is_empty() {
-        return false;
-    }
-    let earlier = (before.iter().map(|it| it.tokens)).chain(pipelines().map(|it| it.tokens));
-    let mut has_moved = false;
-    for command in earlier.flat_map(|tokens| tokens.split(ShellToken::is_control)) {
-        let Some(first) = command.first() else {
-            continue;
-        };
-        let only_assigns = command.iter().all(ShellToken::is_assignment);
-        if first.text == "cd" {
-            has_moved = true;
-        } else if only_assigns
-            || (is_built_in(&first.text) && !is_among("echo printf", &first.text))
-        {
-            return false;
-        }
-    }
-    let may_be_relative_path = |word: &ShellToken| {
-        let is_other = word.text.starts_with(['-', '/', '$'])
-            || word.text.contains("://")
-            || word.text.parse::<u32>().is_ok();
-        word.is_word() && !is_other
-    };
-    let mut arguments = parts.pings.iter().flat_map(|ping| &ping.tokens[1..]);
-    !has_moved || !arguments.any(may_be_relative_path)
-}
-
-fn name_of_work(and_or: &AndOr<'_>) -> String {
-    let commands = and_or.parts().work.iter().flat_map(|it| &it.commands);
-    // Of equal ones, `max_by_key` takes the last.
-    let main = commands.rev().max_by_key(|command| command.role());
-    main.map_or_else(|| first_program(and_or.tokens), main_program)
-}
-
-fn main_program(command: &Command<'_>) -> String {
-    match &command.kind {
-        CommandKind::Braces(list) | CommandKind::Subshell(list) => {
-            name_of_work(&list[position_of_job(list).unwrap_or(0)])
-        }
-        CommandKind::Simple => first_program(command.tokens),
-        CommandKind::Compound => format!("the '{}'", command.tokens[0].text),
-    }
-}
-
-fn first_program(tokens: &[ShellToken]) -> String {
-    name_of(steps(tokens).first())
-}
-
-fn last_program(tokens: &[ShellToken]) -> String {
-    name_of(steps(tokens).last())
-}
-
-/// Returns the name of a script, or else of its interpreter. Other arguments may be secrets.
-fn name_of(step: Option<&ShellStep>) -> String {
-    let Some(step) = step else {
-        return "a command of the shell".to_owned();
-    };
-    let file = step.script().rsplit('/').next().unwrap_or_default();
-    let is_file_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
-    if file.contains('.') && file.chars().all(is_file_name) {
-        file.to_owned()
-    } else {
-        step.program().to_owned()
-    }
 }

@@ -1,0 +1,45 @@
+//! The names by which a warning calls the parts of a command.
+
+use crate::crontab::judge::roles::position_of_job;
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
+
+pub(super) fn name_of_work(and_or: &AndOr<'_>) -> String {
+    let commands = and_or.parts().work.iter().flat_map(|it| &it.commands);
+    // Of equal ones, `max_by_key` takes the last.
+    let main = commands.rev().max_by_key(|command| command.role());
+    main.map_or_else(|| first_program(and_or.tokens), main_program)
+}
+
+pub(super) fn main_program(command: &Command<'_>) -> String {
+    match &command.kind {
+        CommandKind::Braces(list) | CommandKind::Subshell(list) => {
+            name_of_work(&list[position_of_job(list).unwrap_or(0)])
+        }
+        CommandKind::Simple => first_program(command.tokens),
+        CommandKind::Compound => format!("the '{}'", command.tokens[0].text),
+    }
+}
+
+pub(super) fn first_program(tokens: &[ShellToken]) -> String {
+    name_of(steps(tokens).first())
+}
+
+pub(super) fn last_program(tokens: &[ShellToken]) -> String {
+    name_of(steps(tokens).last())
+}
+
+/// Returns the name of a script, or else of its interpreter. Other arguments may be secrets.
+fn name_of(step: Option<&ShellStep>) -> String {
+    let Some(step) = step else {
+        return "a command of the shell".to_owned();
+    };
+    let file = step.script().rsplit('/').next().unwrap_or_default();
+    let is_file_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
+    if file.contains('.') && file.chars().all(is_file_name) {
+        file.to_owned()
+    } else {
+        step.program().to_owned()
+    }
+}

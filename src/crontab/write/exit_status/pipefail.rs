@@ -1,0 +1,58 @@
+//! `set -o pipefail`: which shell has it, and which commands it would harm.
+
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::host::CronHost;
+use crate::crontab::judge::doubts::FILTERS;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::shell::{self, ShellToken};
+use crate::crontab::read::steps::{ShellStep, is_among, steps};
+
+/// The shells that are certain to have it.
+const SHELLS: &str = "ash bash ksh zsh";
+
+/// Returns what has to stand in place of a shell's name.
+pub(super) fn shell_with_pipefail(shell: &str, job: &JobLine<'_>, host: &dyn CronHost) -> String {
+    let name = shell.rsplit('/').next().unwrap_or_default();
+    let lacks_bash = !host.finds("bash", job.path());
+    let is_ash = job.format == Format::Busybox && lacks_bash;
+    let program = if is_among(SHELLS, name) || is_ash {
+        shell
+    } else if lacks_bash && host.finds("/bin/bash", "") {
+        "/bin/bash"
+    } else {
+        "bash"
+    };
+    format!("{program} -o pipefail")
+}
+
+/// Returns a program in a script that fails, or makes its writer fail, although all is well.
+pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
+    let tokens = shell::tokens(script).unwrap_or_default();
+    // The option also applies within `NAME=$(…)`, whose status counts.
+    let substituted = |word: &ShellToken| {
+        let (_, rest) = word
+            .text
+            .split_once(['(', '`'])
+            .filter(|_| word.is_assignment())?;
+        shell::tokens(rest.trim_end_matches([')', '`']))
+    };
+    let inner = tokens
+        .iter()
+        .filter_map(substituted)
+        .flat_map(|it| steps(&it));
+    let culprit = steps(&tokens).into_iter().chain(inner).find(would_fail)?;
+    Some(culprit.program().to_owned())
+}
+
+fn would_fail(step: &ShellStep) -> bool {
+    let has_argument = |fits: fn(&str) -> bool| step.arguments().any(fits);
+    match step.program() {
+        // It writes until its reader has ended.
+        "yes" => true,
+        // These stop reading early.
+        "head" => true,
+        "sed" => has_argument(|script| script.trim_end_matches(['}', ';']).ends_with('q')),
+        "awk" => has_argument(|script| script.contains("exit")),
+        name => FILTERS.contains(&name),
+    }
+}
