@@ -158,7 +158,7 @@ impl Claim {
             was_failing: false,
             has_wait_option: self.has_wait_option,
             is_scheduled: due.is_some(),
-            attended: due.is_some_and(|due| due.trigger.is_manual()),
+            is_manual: due.is_some_and(|due| due.trigger.is_manual()),
             probe: BlockerProbe::new(settings),
             on_outage,
         };
@@ -200,7 +200,7 @@ struct WaitingCommand<'a, 'start> {
     /// Whether it waits for an unreachable store without having been asked to.
     is_scheduled: bool,
     /// Whether a person is waiting without having asked to, and needs a reason at once.
-    attended: bool,
+    is_manual: bool,
     probe: BlockerProbe<'a>,
     on_outage: Option<OnOutage<'start>>,
 }
@@ -231,7 +231,7 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         self.was_failing = error.is_some();
         if has_begun_to_fail || self.remind_at.is_none_or(|moment| now >= moment) {
             let is_unasked = machine.settling().is_some() && !self.has_wait_option;
-            let urgent = self.attended || self.remind_at.is_some() || is_unasked;
+            let urgent = self.is_manual || self.remind_at.is_some() || is_unasked;
             let line = match (error, machine.holders()) {
                 (Some(error), _) => Some(format!("{error}; waiting for the store")),
                 (_, []) => None,

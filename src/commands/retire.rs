@@ -54,7 +54,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let text = format_args!(
         "\"{key}\" is retired and will no longer be reported{effect}; this does not stop or repair its job"
     );
-    if output::is_attended() {
+    if output::is_interactive() {
         console.notice(&text);
     } else {
         console.info(&text);

@@ -119,7 +119,7 @@ pub(crate) fn deliver(text: impl AsRef<[u8]>) -> io::Result<()> {
 }
 
 /// Returns whether a person has started dblock in a terminal.
-pub(crate) fn is_attended() -> bool {
+pub(crate) fn is_interactive() -> bool {
     can_ask() || io::stderr().is_terminal()
 }
 

@@ -12,7 +12,7 @@ pub(crate) mod table;
 pub(crate) mod text;
 
 pub(crate) use console::{
-    Console, JsonLog, ProgressLine, ask, can_ask, confirm, deliver, explain, is_attended,
+    Console, JsonLog, ProgressLine, ask, can_ask, confirm, deliver, explain, is_interactive,
     log_as_json, paragraph, print,
 };
 pub(crate) use json_text::{JsonArray, json, json_line};

@@ -32,7 +32,7 @@ pub(super) fn check(
     problems.sort_by_key(|note| note.line);
     warnings.sort_by_key(|note| note.line);
     // Cron would mail them after each check that has passed.
-    let hides_warnings = problems.is_empty() && !output::is_attended() && !console.verbose;
+    let hides_warnings = problems.is_empty() && !output::is_interactive() && !console.verbose;
     if !hides_warnings {
         for warning in &warnings {
             console.notice(&input.describe(warning));

@@ -171,7 +171,7 @@ impl RunSpec {
         due.policy = self.policy.clone();
         due.trigger = match self.trigger {
             Some(TriggerArg::Manual) => Trigger::Forced,
-            None if output::is_attended() => Trigger::Terminal,
+            None if output::is_interactive() => Trigger::Terminal,
             _ if processes::is_reboot_job() => Trigger::Reboot,
             _ => Trigger::Scheduler,
         };
