@@ -1,28 +1,36 @@
-//! How a key is doing, as far as a receiver of alerts is concerned.
+//! What is true of a key now, whatever was sent before.
 
 use std::time::Duration;
 
+use super::inhibit::maintenance;
+use super::legacy;
 use super::memory::Causes;
-use super::notice::Problem;
-use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Overview, Trouble};
+use super::notification::Problem;
+use crate::health::{AlertSeverity, Alerting, Facts, Overview, Trouble};
 use crate::lock::{Holder, Key};
-use crate::output::sentences::{at_host, end_of, note};
 use crate::schedule::{ScheduleState, is_usual};
 
 const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 
 pub(super) enum KeyCondition {
-    InTrouble(Problem),
-    /// The job is overdue because of a block that has an end.
-    InMaintenance(Problem),
-    /// It is not well, but may yet be without anybody's help. Nothing begins or ends.
+    /// The key has trouble that is worth an alert.
+    Firing(Problem),
+    /// The key only looks troubled, because the store has lost a success. A warning.
+    Restored(Problem),
+    /// The job is overdue because of maintenance. Information.
+    Paused(Problem),
+    /// The same, but the last run has failed. Critical.
+    FailedAndPaused(Problem),
+    /// The job is not well, but may yet be without anybody's help. No incident begins or ends.
     Undecided,
-    /// Its last run has succeeded, and the next one is in progress.
+    /// The last run has succeeded, and the next one is in progress.
     Running,
     Well,
 }
 
 impl KeyCondition {
+    /// The first rule that applies decides: a restore, a failure within its `--grace` or a handover,
+    /// maintenance, an outage, and then the diagnosis as it is.
     pub(super) fn of(overview: &Overview, key: &Key, causes: Causes<'_>) -> Self {
         let facts = overview.facts(key);
         let diagnosis = overview.diagnoses.get(key);
@@ -30,8 +38,8 @@ impl KeyCondition {
             return Self::without_diagnosis(facts);
         };
         let kind = diagnosis.kind;
-        if let Some(restore) = causes.restore.filter(|it| it.explains(kind, facts)) {
-            return Self::InTrouble(Problem {
+        if let Some(restore) = causes.restore.filter(|it| it.inhibits(kind, facts)) {
+            return Self::Restored(Problem {
                 restore_noticed: Some(restore.noticed),
                 ..Problem::new(restore.diagnosis(kind, facts))
             });
@@ -44,36 +52,39 @@ impl KeyCondition {
         {
             return Self::Undecided;
         }
-        if let Some(planned) = describe_maintenance(kind, facts) {
+        if let Some(planned) = maintenance::diagnosis(kind, facts) {
             let mut problem = Problem::planned(planned);
-            // The block hides the diagnosis of a run that has failed before or during it.
-            if facts.has_failed() {
-                problem.severity = AlertSeverity::Critical;
-                problem.diagnosis.headline += ", and its last run has failed";
+            if !facts.has_failed() {
+                return Self::Paused(problem);
             }
-            return Self::InMaintenance(problem);
+            // The block hides the diagnosis of a run that has failed before or during the block.
+            problem.severity = AlertSeverity::Critical;
+            problem.diagnosis.headline += ", and its last run has failed";
+            return Self::FailedAndPaused(problem);
         }
-        let told = match causes.outage.filter(|it| it.explains(kind, facts)) {
+        let restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
             Some(outage) => outage.restate(diagnosis, facts),
             None => diagnosis.clone(),
         };
-        Self::InTrouble(Problem {
+        Self::Firing(Problem {
             output: overview.output_for(key, diagnosis).cloned(),
-            ..Problem::new(told)
+            ..Problem::new(restated)
         })
     }
 
     pub(super) fn severity(&self) -> Option<AlertSeverity> {
         match self {
-            Self::InTrouble(problem) | Self::InMaintenance(problem) => Some(problem.severity),
+            Self::Firing(it)
+            | Self::Restored(it)
+            | Self::Paused(it)
+            | Self::FailedAndPaused(it) => Some(it.severity),
             Self::Undecided | Self::Running | Self::Well => None,
         }
     }
 
     fn without_diagnosis(facts: Facts<'_>) -> Self {
-        // Version 0.2.1 calls such a run STUCK, and would contradict a recovery.
-        if facts.slow_run().is_some() {
+        if legacy::is_called_stuck(facts) {
             return Self::Undecided;
         }
         if !facts.is_held() || is_running_service(facts) {
@@ -102,7 +113,7 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
 }
 
 /// A job without a schedule may never end. Once it has run for hours, and for much longer than the
-/// run that failed, it has got past that fault.
+/// run that failed, the job has got past that fault.
 fn is_running_service(facts: Facts<'_>) -> bool {
     let last_length = facts.past.last.as_ref().map(|run| run.held);
     let has_lasted = |run: &Holder| run.held >= SERVICE_PROVEN && !is_usual(run.held, last_length);
@@ -114,32 +125,7 @@ fn is_worth_an_alert(kind: Trouble, facts: Facts<'_>) -> bool {
         Alerting::Always => true,
         Alerting::IfOverdue => facts.is_overdue(),
         Alerting::IfConfirmed => facts.has_confirmed_mismatch(),
-        // Gaps are reported from the schedule, whatever the diagnosis is.
+        // `missed.rs` finds gaps in the schedule, whatever the diagnosis is.
         Alerting::OncePerGap => false,
     }
-}
-
-/// Returns the diagnosis in other words, if a block with an end is all that is wrong.
-fn describe_maintenance(kind: Trouble, facts: Facts<'_>) -> Option<Diagnosis> {
-    if kind == Trouble::Blocked {
-        let block = facts.oldest_row(Holder::is_maintenance)?;
-        let who = &block.claimant;
-        let end = end_of(block, facts.now);
-        let headline = format!("paused by {} until {end}{}", at_host(who), note(who));
-        let step = "nothing, unless the job has to run before that";
-        let unblock = facts.suggester.on_key("unblock", facts.key);
-        return Some(Diagnosis::new(kind, &headline, step).followed_by("if so", unblock));
-    }
-    if !matches!(kind, Trouble::NotTried | Trouble::Late) {
-        return None;
-    }
-    let schedule = facts.schedule?;
-    let end = schedule.excusing_maintenance()?;
-    let headline = format!(
-        "it was due during a block that ended at {}",
-        facts.time(end)
-    );
-    let due_again = facts.time(schedule.job.next_due(end));
-    let step = format!("nothing, if its run at {due_again} is soon enough");
-    Some(Diagnosis::new(kind, &headline, &step))
 }

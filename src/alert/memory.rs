@@ -1,4 +1,4 @@
-//! What an alert line remembers on its host, because the store cannot: when the store was away, which
+//! What an alert line remembers on its host, because the store cannot: when the store was unavailable, which
 //! maintenance was announced, and what a restore would remove: the last success of each scheduled job,
 //! and the open incidents.
 //!
@@ -9,13 +9,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::incidents::OpenIncidents;
-use super::notice::KeyUpdate;
-use super::outage::Outage;
-use super::restore::{Restore, SeenSuccess};
+use super::forgotten::OpenIncidents;
+use super::inhibit::outage::Outage;
+use super::inhibit::restore::{Restore, SeenSuccess};
 use crate::health::{Facts, Overview};
 use crate::lock::Key;
-use crate::records::LedgerEntry;
+use crate::records::{LedgerEntry, SentAs};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// How much later than its end a run may appear in the history.
@@ -24,19 +23,19 @@ const LATE_ENTRY: Duration = Duration::from_secs(600);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HostMemory {
-    /// When the line last found that its receiver knew everything.
+    /// When the line last found that its recipient knew everything.
     pub last_report: Option<StoreTime>,
     /// Until when all jobs that the line watches were blocked, when it last looked.
-    pub maintenance_end: Option<HostTime>,
-    /// Whether the present outage has been told only as a part of that maintenance.
-    pub is_outage_planned: bool,
+    pub(super) maintenance_end: Option<HostTime>,
+    /// Whether the present outage has been sent only as a part of that maintenance.
+    pub(super) is_outage_planned: bool,
     /// The last outage that has ended.
-    outage: Option<Outage>,
+    pub(super) outage: Option<Outage>,
     successes: BTreeMap<String, SeenSuccess>,
     pub(super) incidents: OpenIncidents,
 }
 
-/// What may explain the trouble of one key.
+/// What may inhibit the alarm about one key.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Causes<'a> {
     pub outage: Option<&'a Outage>,
@@ -44,15 +43,15 @@ pub(super) struct Causes<'a> {
 }
 
 impl HostMemory {
-    /// Notes what the store shows now. `away_since` is the beginning of an outage that ends with this.
-    pub(crate) fn observe(
+    /// Notes what the store shows now. `down_since` is the beginning of an outage that ends with this.
+    pub(super) fn observe(
         &mut self,
         overview: &Overview,
         known: &BTreeMap<Key, LedgerEntry>,
-        away_since: Option<HostTime>,
+        down_since: Option<HostTime>,
         now: StoreTime,
     ) {
-        if let (Some(noticed), Some(last_seen)) = (away_since, self.last_report) {
+        if let (Some(noticed), Some(last_seen)) = (down_since, self.last_report) {
             let outage = Outage::new(overview, known, (last_seen, noticed), now);
             self.outage = Some(outage.joined_to(self.outage.take()));
         }
@@ -69,24 +68,14 @@ impl HostMemory {
             .follow(overview, known, self.last_restore() > known_restore);
     }
 
-    /// Notes what this line has just told its receiver.
-    pub(crate) fn note_told(&mut self, update: &KeyUpdate) {
-        self.incidents.note_told(update);
-    }
-
-    /// Returns the keys that the receiver knows of, although its ledger may not.
-    pub(crate) fn forgotten_keys(&self) -> impl Iterator<Item = Key> {
-        self.incidents.forgotten_keys()
-    }
-
     /// Returns when the store was last found to have lost a success that still matters.
     fn last_restore(&self) -> Option<StoreTime> {
         let restores = self.successes.values().filter_map(SeenSuccess::restore);
         restores.map(|restore| restore.noticed).max()
     }
 
-    /// Returns how far back a failure may lie that the receiver does not know of.
-    pub(crate) fn unreported_time(&self, now: StoreTime) -> Duration {
+    /// Returns how far back a failure may lie that the recipient does not know of.
+    pub(super) fn unreported_time(&self, now: StoreTime) -> Duration {
         match self.last_report {
             Some(reported) if reported <= now => now.since(reported) + LATE_ENTRY,
             // The store's clock may have been set back.
@@ -94,22 +83,15 @@ impl HostMemory {
         }
     }
 
-    /// Returns the keys whose jobs the last outage has kept from running, or has stopped.
-    pub(crate) fn jobs_of_outage(&self) -> Vec<&str> {
-        self.outage.iter().flat_map(Outage::jobs).collect()
-    }
-
-    /// Returns the keys without a schedule whose runs it has stopped. No due time shows that loss.
-    pub(crate) fn unscheduled_jobs_of_outage(&self) -> Vec<&str> {
-        self.outage.iter().flat_map(Outage::unscheduled).collect()
-    }
-
     pub(super) fn causes(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Causes<'_> {
         let seen_here = self
             .successes
             .get(facts.key.as_str())
             .and_then(SeenSuccess::restore);
-        let seen_elsewhere = entry.story.restore_noticed.map(Restore::seen_elsewhere);
+        let seen_elsewhere = match entry.last_sent() {
+            Some((_, SentAs::Restore(noticed))) => Some(Restore::seen_elsewhere(noticed)),
+            _ => None,
+        };
         // A job without a schedule has no success to lose, so the other jobs have to show it.
         let of_other_jobs = || {
             self.last_restore()

@@ -1,96 +1,57 @@
-//! Decides what `dblock alert` has to report, by comparing the keys with what its receiver was
-//! last told.
+//! Decides which notifications `dblock alert` sends, by comparing the keys with what was last sent to
+//! the recipient. Pure: the caller passes in what it has read, the time, and its [`Effects`].
 //!
-//! One trouble is one story: a beginning, a reminder each day, and an end. `condition.rs` judges
-//! the present, and `story.rs` decides what that adds to the story. What the host remembers, in `memory.rs`,
-//! may explain a trouble: see `outage.rs`, `restore.rs` and `incidents.rs`.
+//! An *incident* is one trouble of one key: a beginning, a reminder each day, and a recovery. The
+//! *ledger*, in the store, has what was last sent. Each host also has two files: the mark of an
+//! outage, and a [`HostMemory`].
 //!
-//! Hosts of version 0.2.1 share the receiver's ledger. They report a recovery whenever they see no
-//! diagnosis, and trouble whenever its name differs from the recorded one. So these rules may stay
-//! silent where that version speaks, but never record what it would correct.
+//! | which messages are sent if … | read |
+//! |---|---|
+//! | the store cannot be used or is back, or the settings are broken | `round.rs`: [`Round::plan`] |
+//! | a delivery or a write fails | `delivery.rs` |
+//! | anything happens to a key | `update.rs`, which runs the stages below in order |
+//! | a job fails, hangs, is overdue, is blocked or recovers | `condition.rs` says what is true now, `sent.rs` what was last sent, and the `match` in `incident.rs` what follows |
+//! | a block, an outage or a restore is the cause | `inhibit/`, which `condition.rs` asks |
+//! | the trouble comes and goes | `flapping.rs` |
+//! | a job succeeds again after due times without a success | `missed.rs` |
+//! | a job with limited tries is started a second time | `restarts.rs` |
+//! | a restore has removed an open incident from the ledger | `forgotten.rs` |
+//! | hosts of earlier versions share the recipient | `legacy.rs` |
+//!
+//! `health/` diagnoses a key. Its table in `trouble.rs` makes MISMATCH and MISSED warnings, and all
+//! other kinds critical, unless a diagnosis says that it is only a warning.
+//!
+//! # Adding a rule
+//!
+//! - Whether a diagnosis counts now, or with which severity: `KeyCondition::of`. `metrics` follows.
+//! - When an incident is notified, repeated or ended: an arm in `Incident::advance`.
+//! - A notification outside incidents: a variant of [`Notification`], a stage in `update.rs` such as
+//!   `restarts.rs`, and its words in `views/alert/item.rs`. The stage has to record what was sent,
+//!   through a field of [`KeyUpdate`] that `delivery.rs` writes, or each round sends it again.
+//!
+//! Read the top of `legacy.rs` before a rule records something new. `tests.rs` has examples to copy.
 
 mod condition;
-mod incidents;
+mod delivery;
+mod flapping;
+mod forgotten;
+mod incident;
+mod inhibit;
+mod legacy;
 mod memory;
-mod notice;
-mod outage;
+mod missed;
+mod notification;
 mod restarts;
-mod restore;
-mod story;
+mod round;
+mod sent;
 #[cfg(test)]
 mod tests;
+mod update;
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
-
-use self::condition::KeyCondition;
-use self::memory::Causes;
-pub(crate) use self::memory::HostMemory;
-pub(crate) use self::notice::{KeyUpdate, Notice, Problem};
-use crate::health::{AlertSeverity, Overview, mismatch};
-use crate::lock::Key;
-use crate::records::{Ledger, LedgerEntry};
-use crate::system::moment::StoreTime;
-
-/// Compares the keys with what a receiver knows. Returns the updates without a notice, and then the
-/// others with the most severe first.
-pub(crate) fn updates_for(
-    receiver: &Key,
-    known: &BTreeMap<Key, LedgerEntry>,
-    overview: &Overview,
-    memory: &HostMemory,
-    now: StoreTime,
-) -> Vec<KeyUpdate> {
-    let mut updates = Vec::new();
-    let forgotten = Vec::from_iter(memory.forgotten_keys());
-    for key in keys_to_compare(overview, known.keys().chain(&forgotten)) {
-        let before = known.get(key).cloned().unwrap_or_default();
-        let before = memory.incidents.recall(overview.facts(key), before);
-        let causes = memory.causes(overview.facts(key), &before);
-        let mut update = story::continue_story(overview, key, before.clone(), causes, now);
-        restarts::add_to(&mut update, overview.facts(key), receiver);
-        let suspicion = overview
-            .schedule_of(key)
-            .and_then(|state| state.advice().suspicion());
-        if let Some(suspicion) = suspicion
-            && suspicion.is_news_to(receiver)
-        {
-            let (problem, step) = mismatch::suspicion(suspicion);
-            update.notices.push(Notice::Suspected { problem, step });
-        }
-        if update.entry != before || !update.notices.is_empty() || update.has_unnoted_block {
-            updates.push(update);
-        }
-    }
-    updates.sort_by_key(|update| {
-        let gravest = update.notices.iter().map(Notice::severity).max();
-        gravest.map(Reverse)
-    });
-    updates
-}
-
-/// Returns the severity with which a key's trouble would be reported to a new receiver, by a host
-/// that remembers no outage and no restore. Missed due times and restarts are past, and have none.
-pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverity> {
-    if !is_job(key) {
-        return None;
-    }
-    KeyCondition::of(overview, key, Causes::default()).severity()
-}
-
-/// The lease of a host that has died while it told a receiver is no job in trouble.
-fn is_job(key: &Key) -> bool {
-    !Ledger::is_key(key)
-}
-
-/// Returns the keys that have a schedule or trouble, and those that the receiver knows of.
-fn keys_to_compare<'a>(
-    overview: &'a Overview,
-    known: impl Iterator<Item = &'a Key>,
-) -> BTreeSet<&'a Key> {
-    let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
-    keys.extend(overview.diagnoses.keys());
-    keys.extend(known);
-    keys.retain(|key| is_job(key));
-    keys
-}
+pub(crate) use delivery::Effects;
+pub(crate) use memory::HostMemory;
+pub(crate) use notification::{
+    KeyUpdate, Maintenance, Notification, Problem, Report, StoreDown, StoreUp,
+};
+pub(crate) use round::{Plan, Reading, Round, StoredLedger, TOLERATED_OUTAGE};
+pub(crate) use update::severity_of;

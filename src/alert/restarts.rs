@@ -1,20 +1,20 @@
-//! Tells a receiver, once, that a job with limited tries was started a second time.
+//! Warns a recipient, once, that a job with limited tries was started a second time.
 //!
 //! The end comes in the same message. Earlier versions drop what they do not know from the ledger, so
 //! a beginning that was recorded there might never get one.
 
-use super::notice::{KeyUpdate, Notice};
+use super::notification::{KeyUpdate, Notification};
 use crate::health::{Facts, is_recent};
 use crate::lock::Key;
 use crate::output::sentences;
 
-pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, receiver: &Key) {
+pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) {
     let Some(schedule) = facts.schedule else {
         return;
     };
     let mut restarts = schedule.job.restarts();
     restarts.retain(|restart| {
-        restart.is_news_to(receiver) && is_recent(restart.due.taken_as_store_time(), schedule)
+        restart.is_news_to(recipient) && is_recent(restart.due.taken_as_store_time(), schedule)
     });
     let Some(last) = restarts.last() else {
         return;
@@ -24,14 +24,16 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, receiver: &Key) {
         .iter()
         .map(|restart| sentences::restart(restart, facts.now));
     let problem = Vec::from_iter(sentences).join("; ");
-    update.notices.push(Notice::Restarted { problem });
+    update
+        .notifications
+        .push(Notification::Restarted { problem });
 
-    // A receiver has one incident for each key, so the end of another trouble ends this one too.
-    if update.entry.trouble.is_none() && !update.tells_of_recovery() {
+    // A recipient has one incident for each key, so the end of another trouble ends this one too.
+    if update.entry.open_incident().is_none() && !update.has_recovery() {
         let is_for_that_due_time = |at| at >= last.due.taken_as_store_time();
-        update.notices.push(Notice::Recovered {
+        update.notifications.push(Notification::Recovered {
             resolution: None,
-            from: Notice::RESTARTED.to_owned(),
+            from: Notification::RESTARTED.to_owned(),
             success: facts.success().filter(|run| is_for_that_due_time(run.at)),
         });
     }

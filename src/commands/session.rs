@@ -54,9 +54,6 @@ pub(super) fn reach_of_skips(rows: &[Holder], ended: &[Entry]) -> Option<Duratio
     Some(Duration::from_secs(hours.checked_mul(3600)?))
 }
 
-/// How long a store may be unavailable without an alarm: enough for a restart or a failover.
-pub(super) const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
-
 /// How many skip counters to read for one key: enough for months of constant contention.
 const COUNTERS: u32 = 10_000;
 

@@ -24,4 +24,4 @@ pub(crate) use past::{Past, RUNS, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
 pub(crate) use rules::{REMEMBERED, describe_misses, is_recent};
-pub(crate) use trouble::{AlertSeverity, Alerting, Gravity, Trouble};
+pub(crate) use trouble::{AlertSeverity, Alerting, Gravity, Symptom, Trouble};

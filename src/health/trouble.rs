@@ -1,7 +1,7 @@
-//! The kinds of trouble, and the one table that says how grave each is and who is told of it.
+//! The kinds of trouble, and the one table that says how grave each is and when it is notified.
 //!
-//! Other files ask [`Trouble::policy`] and never match on a kind, so a new kind cannot fall into
-//! a default that nobody chose for it.
+//! What several kinds have in common is a column of [`Trouble::policy`], so a new kind cannot fall into
+//! a default that nobody chose for it. Other files name a kind only in a rule about that kind alone.
 
 use std::fmt;
 
@@ -39,7 +39,17 @@ pub(crate) enum Gravity {
     Over,
 }
 
-/// How urgently the receiver of `dblock alert` has to act. Scripts rely on these words.
+/// What a kind of trouble says of the job's runs. That decides which causes can inhibit its alarm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Symptom {
+    /// A run has ended without a success.
+    FailedRun,
+    /// No run has ended although one is due.
+    NoRun,
+    Other,
+}
+
+/// How urgently the recipient of `dblock alert` has to act. Scripts rely on these words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum AlertSeverity {
@@ -51,7 +61,7 @@ pub(crate) enum AlertSeverity {
     Critical,
 }
 
-/// When `dblock alert` tells its receiver of a kind of trouble.
+/// When `dblock alert` notifies its recipient of a kind of trouble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Alerting {
     Always,
@@ -67,12 +77,15 @@ pub(crate) enum Alerting {
 /// How all commands treat one kind of trouble.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Policy {
-    /// Scripts match this word and the ledger of `dblock alert` stores it, so it must not change.
     name: &'static str,
     pub gravity: Gravity,
-    pub(crate) alerting: Alerting,
-    pub(crate) severity: AlertSeverity,
-    /// Whether the last lines of the job explain the trouble, and are shown with it.
+    pub symptom: Symptom,
+    pub alerting: Alerting,
+    pub severity: AlertSeverity,
+    /// Whether a diagnosis of this critical kind may be only a warning. The other kinds are sent with
+    /// a lower severity only during maintenance, and after a restore.
+    pub may_be_warning: bool,
+    /// Whether the last lines of the job show the cause, and are shown with it.
     pub quotes_output: bool,
 }
 
@@ -95,32 +108,34 @@ impl Trouble {
         kinds.find(|kind| kind.policy().name == name)
     }
 
-    /// Returns whether a diagnosis of this kind may be [mild](super::Diagnosis::is_warning). The others
-    /// are told with a lower severity only during maintenance, and after a restore.
-    pub(crate) fn can_be_mild(self) -> bool {
-        matches!(self, Self::Stuck | Self::Failing)
+    /// Scripts match this word and the ledger of `dblock alert` stores it, so it must not change.
+    pub(crate) fn name(self) -> &'static str {
+        self.policy().name
     }
 
     pub(crate) fn policy(self) -> Policy {
         use AlertSeverity::{Critical, Warning};
         use Alerting::{Always, IfConfirmed, IfOverdue, OncePerGap};
         use Gravity::{Deliberate, Fault, Over};
+        use Symptom::{FailedRun, NoRun, Other};
         #[rustfmt::skip]
-        let (name, gravity, alerting, severity, quotes_output) = match self {
-            Self::Stuck    => ("STUCK",     Fault,      Always,      Critical, false),
-            Self::HostDied => ("HOST DIED", Fault,      Always,      Critical, false),
-            Self::Mismatch => ("MISMATCH",  Fault,      IfConfirmed, Warning,  false),
-            Self::NotTried => ("NOT TRIED", Fault,      Always,      Critical, false),
-            Self::Failing  => ("FAILING",   Fault,      Always,      Critical, true),
-            Self::Blocked  => ("BLOCKED",   Deliberate, Always,      Critical, false),
-            Self::Late     => ("LATE",      Fault,      IfOverdue,   Critical, false),
-            Self::Missed   => ("MISSED",    Over,       OncePerGap,  Warning,  false),
+        let (name, gravity, symptom, alerting, severity, may_be_warning, quotes_output) = match self {
+            Self::Stuck    => ("STUCK",     Fault,      Other,     Always,      Critical, true,  false),
+            Self::HostDied => ("HOST DIED", Fault,      FailedRun, Always,      Critical, false, false),
+            Self::Mismatch => ("MISMATCH",  Fault,      Other,     IfConfirmed, Warning,  false, false),
+            Self::NotTried => ("NOT TRIED", Fault,      NoRun,     Always,      Critical, false, false),
+            Self::Failing  => ("FAILING",   Fault,      FailedRun, Always,      Critical, true,  true),
+            Self::Blocked  => ("BLOCKED",   Deliberate, Other,     Always,      Critical, false, false),
+            Self::Late     => ("LATE",      Fault,      NoRun,     IfOverdue,   Critical, false, false),
+            Self::Missed   => ("MISSED",    Over,       Other,     OncePerGap,  Warning,  false, false),
         };
         Policy {
             name,
             gravity,
+            symptom,
             alerting,
             severity,
+            may_be_warning,
             quotes_output,
         }
     }

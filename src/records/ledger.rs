@@ -1,93 +1,212 @@
-//! What one receiver of `dblock alert` has been told, as pages of JSON with one row each. Each page
+//! What was sent to one recipient of `dblock alert`, as pages of JSON with one row each. Each page
 //! stands alone, so that a write which stops halfway loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
 use crate::lock::rules::Rows;
-use crate::lock::{Key, LEDGER_SLOTS, Now};
+use crate::lock::{Key, LEDGER_SLOTS, Now, to_millis};
 use crate::system::moment::StoreTime;
 
 /// The most characters that a page needs beside its entries.
 const PAGE_OVERHEAD: usize = 110;
 
-/// The characters that an entry may use beside its key: at most 110 without its story.
+/// The characters that an entry may use beside its key: at most 110 without its details.
 const ENTRY_OVERHEAD: usize = 260;
 
-/// What the receiver knows about a key.
+/// What the recipient knows about a key. Kinds of trouble are names, because a later version may have more.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct LedgerEntry {
-    /// The diagnosis, until the key has recovered.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub trouble: Option<String>,
-    /// When that was last said.
-    pub at: StoreTime,
-    /// The last missed due time, and how many have been missed in all.
+    trouble: Option<String>,
+    at: StoreTime,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub missed: Option<(StoreTime, u64)>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub story: Story,
+    missed: Option<(StoreTime, u64)>,
+    #[serde(rename = "story", skip_serializing_if = "is_default")]
+    details: Details,
 }
 
-/// What keeps a trouble that comes and goes from being told again and again. Version 0.2.1 drops it
-/// from each page that it writes, so a receiver that shares it is told at least what that version tells.
+/// The details of the open incident, or of a recent one. Version 0.2.1 drops them from each page that it
+/// writes, so a recipient that it shares gets at least what that version sends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Story {
-    /// The diagnoses that have been told.
+struct Details {
+    #[serde(rename = "told", skip_serializing_if = "is_default")]
+    kinds_sent: Vec<String>,
+    /// The kind that was last sent, if [`LedgerEntry::trouble`] has another name.
+    #[serde(rename = "heard", skip_serializing_if = "is_default")]
+    last_kind: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
-    pub told: Vec<String>,
-    /// The one that was told last, if [`LedgerEntry::trouble`] has another name for it.
-    #[serde(skip_serializing_if = "is_default")]
-    pub heard: Option<String>,
-    /// The diagnosis of a beginning or an end whose delivery was begun, and not confirmed.
-    #[serde(skip_serializing_if = "is_default")]
-    pub unconfirmed: Option<String>,
-    /// Whether one of them has been told a second time.
+    unconfirmed: Option<String>,
     #[serde(rename = "returned", skip_serializing_if = "is_default")]
-    pub has_returned: bool,
-    /// Whether the present trouble was told with less than the severity of its kind: it is planned
-    /// maintenance, or a mild case. Version 0.2.2 keeps this field, and takes both for maintenance.
+    has_repeated_a_kind: bool,
+    /// Version 0.2.2 keeps this field, and takes a warning for maintenance too.
     #[serde(rename = "planned", skip_serializing_if = "is_default")]
-    pub is_downgraded: bool,
-    /// When a host noticed that the store had lost a success, if the present trouble was told as that.
-    /// It was a warning. Earlier versions take it for the usual trouble, and so do not tell it again.
+    is_downgraded: bool,
+    /// Earlier versions take a restore for the usual trouble, and so do not send it again.
     #[serde(rename = "restored", skip_serializing_if = "is_default")]
-    pub restore_noticed: Option<StoreTime>,
-    /// Whether the job has had a schedule during this story.
+    restore_noticed: Option<StoreTime>,
     #[serde(rename = "scheduled", skip_serializing_if = "is_default")]
-    pub is_scheduled: bool,
-    /// Since when no trouble has been seen.
+    had_schedule: bool,
     #[serde(rename = "calm", skip_serializing_if = "is_default")]
-    pub calm_since: Option<StoreTime>,
-    /// For how many milliseconds that has to last. It is 0 until trouble has come back.
+    stable_since: Option<StoreTime>,
     #[serde(rename = "needed", skip_serializing_if = "is_default")]
-    pub calm_needed: u64,
+    stable_millis_needed: u64,
 }
 
+/// How a trouble was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SentAs {
+    /// With the severity of its kind.
+    Usual,
+    /// With a lower one: as maintenance, or as a warning.
+    Downgraded,
+    /// As the warning about a restore, which a host noticed at that time.
+    Restore(StoreTime),
+}
+
+/// What an entry says.
 impl LedgerEntry {
+    /// Returns the kind of the open incident, under the name that version 0.2.1 gives it.
+    pub(crate) fn open_incident(&self) -> Option<&str> {
+        self.trouble.as_deref()
+    }
+
+    /// Returns the kind of the open incident as it was last sent.
+    pub(crate) fn last_sent(&self) -> Option<(&str, SentAs)> {
+        let kind = self.details.last_kind.as_deref().or(self.open_incident())?;
+        match self.details.restore_noticed {
+            Some(noticed) => Some((kind, SentAs::Restore(noticed))),
+            None if self.details.is_downgraded => Some((kind, SentAs::Downgraded)),
+            None => Some((kind, SentAs::Usual)),
+        }
+    }
+
+    /// Returns when trouble, a reminder, or lost due times outside an incident were last sent.
+    pub(crate) fn sent_at(&self) -> StoreTime {
+        self.at
+    }
+
+    /// Returns the last missed due time that is dealt with, and how many were missed up to then.
+    pub(crate) fn sent_misses(&self) -> Option<(StoreTime, u64)> {
+        self.missed
+    }
+
+    /// Returns the kind in a beginning or an end whose delivery was begun, and not confirmed.
+    pub(crate) fn unconfirmed(&self) -> Option<&str> {
+        self.details.unconfirmed.as_deref()
+    }
+
+    pub(crate) fn has_sent(&self, kind: &str) -> bool {
+        self.details.kinds_sent.iter().any(|sent| sent == kind)
+    }
+
+    pub(crate) fn kinds_sent(&self) -> usize {
+        self.details.kinds_sent.len()
+    }
+
+    pub(crate) fn has_repeated_a_kind(&self) -> bool {
+        self.details.has_repeated_a_kind
+    }
+
+    /// Returns whether the job has had a schedule during the incident.
+    pub(crate) fn had_schedule(&self) -> bool {
+        self.details.had_schedule
+    }
+
+    /// Returns since when no trouble has been seen.
+    pub(crate) fn stable_since(&self) -> Option<StoreTime> {
+        self.details.stable_since
+    }
+
+    /// Returns how long the job has to be stable. That is zero until trouble has come back.
+    pub(crate) fn stability_needed(&self) -> Duration {
+        Duration::from_millis(self.details.stable_millis_needed)
+    }
+
     /// Compares the parts that change only with a message.
-    pub(crate) fn has_told_the_same_as(&self, other: &Self) -> bool {
+    pub(crate) fn has_sent_the_same_as(&self, other: &Self) -> bool {
         (&self.trouble, self.at, self.missed) == (&other.trouble, other.at, other.missed)
+    }
+}
+
+/// The changes of an entry. Each leaves the other fields as another version may have written them.
+impl LedgerEntry {
+    pub(crate) fn open(&mut self, kind: &str, at: StoreTime) {
+        (self.trouble, self.at) = (Some(kind.to_owned()), at);
+    }
+
+    /// Notes how the incident that [`Self::open`] has recorded was sent.
+    pub(crate) fn note_sent(&mut self, kind: &str, sent_as: SentAs, has_schedule: bool) {
+        self.details.last_kind = (self.open_incident() != Some(kind)).then(|| kind.to_owned());
+        self.details.unconfirmed = None;
+        self.details.had_schedule = has_schedule;
+        self.details.is_downgraded = sent_as == SentAs::Downgraded;
+        self.details.restore_noticed = match sent_as {
+            SentAs::Restore(noticed) => Some(noticed),
+            SentAs::Usual | SentAs::Downgraded => None,
+        };
+    }
+
+    pub(crate) fn close(&mut self) {
+        let details = &mut self.details;
+        (self.trouble, details.last_kind, details.unconfirmed) = (None, None, None);
+        (details.is_downgraded, details.restore_noticed) = (false, None);
+    }
+
+    pub(crate) fn note_kind(&mut self, kind: &str) {
+        if !self.has_sent(kind) {
+            self.details.kinds_sent.push(kind.to_owned());
+        }
+    }
+
+    pub(crate) fn note_repeated_kind(&mut self) {
+        self.details.has_repeated_a_kind = true;
+    }
+
+    /// Begins a stable time, unless one has begun. Returns its beginning.
+    pub(crate) fn note_stable(&mut self, since: StoreTime) -> StoreTime {
+        *self.details.stable_since.get_or_insert(since)
+    }
+
+    pub(crate) fn restart_stable_time(&mut self, since: StoreTime) {
+        self.details.stable_since = Some(since);
+    }
+
+    /// Ends the stable time. The next one has to last for at least `needed`.
+    pub(crate) fn note_flap(&mut self, needed: Duration, has_schedule: bool) {
+        let details = &mut self.details;
+        details.stable_since = None;
+        details.stable_millis_needed = details.stable_millis_needed.max(to_millis(needed));
+        details.had_schedule |= has_schedule;
+    }
+
+    pub(crate) fn set_sent_at(&mut self, at: StoreTime) {
+        self.at = at;
+    }
+
+    pub(crate) fn set_sent_misses(&mut self, misses: Option<(StoreTime, u64)>) {
+        self.missed = misses;
+    }
+
+    pub(crate) fn set_unconfirmed(&mut self, kind: Option<String>) {
+        self.details.unconfirmed = kind;
+    }
+
+    pub(crate) fn forget_details(&mut self) {
+        self.details = Details::default();
     }
 
     /// Returns the default, which is not stored, in place of an entry that says nothing.
     pub(crate) fn tidied(self) -> Self {
-        if self.trouble.is_none() && self.missed.is_none() && is_default(&self.story) {
+        if self.trouble.is_none() && self.missed.is_none() && is_default(&self.details) {
             Self::default()
         } else {
             self
-        }
-    }
-}
-
-impl Story {
-    pub(crate) fn add(&mut self, diagnosis: &str) {
-        if !self.told.iter().any(|told| told == diagnosis) {
-            self.told.push(diagnosis.to_owned());
         }
     }
 }
@@ -108,21 +227,21 @@ impl LedgerPage {
         PAGE_OVERHEAD + taken + room_for(key) <= ROW_CHARS
     }
 
-    /// Makes this the next revision, and drops stories until it fits into a row. Version 0.2.1
+    /// Makes this the next revision, and drops details until it fits into a row. Version 0.2.1
     /// leaves no room for them.
     fn revise(&mut self) {
         self.revision = self.revision.saturating_add(1);
         while codec::encode(self).chars().count() > ROW_CHARS {
-            let mut stories = self.keys.values_mut().map(|entry| &mut entry.story);
-            let Some(story) = stories.rfind(|story| !is_default(&**story)) else {
+            let mut entries = self.keys.values_mut();
+            let Some(entry) = entries.rfind(|entry| !is_default(&entry.details)) else {
                 return;
             };
-            *story = Story::default();
+            entry.forget_details();
         }
     }
 }
 
-/// The pages of one receiver, by slot.
+/// The pages of one recipient, by slot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ledger {
     pages: BTreeMap<u16, LedgerPage>,
@@ -137,9 +256,9 @@ impl Ledger {
         rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }
 
-    /// Returns what stands for a receiver in the records of a job.
-    pub(crate) fn checksum(receiver: &Key) -> u32 {
-        crc32fast::hash(receiver.as_str().as_bytes())
+    /// Returns what stands for a recipient in the records of a job.
+    pub(crate) fn checksum(recipient: &Key) -> u32 {
+        crc32fast::hash(recipient.as_str().as_bytes())
     }
 
     /// Reads the newest copy of each page. There are several on a quorum of servers.
@@ -152,7 +271,7 @@ impl Ledger {
                 *known = page;
             }
         }
-        // Version 0.2.1 deletes a page that has become empty. A server that was away still has it.
+        // Version 0.2.1 deletes a page that has become empty. A server that was unavailable still has it.
         for (slot, page) in &mut ledger.pages {
             let present = copies.iter().filter(|rows| rows.contains_key(slot)).count();
             if present * 2 < copies.len() {
@@ -236,7 +355,7 @@ impl Ledger {
     }
 
     /// Writes some pages into the rows of the ledger's key. A page stays even if it is empty:
-    /// without its revision, an old copy on a server that was away would count as the newest.
+    /// without its revision, an old copy on a server that was unavailable would count as the newest.
     pub(crate) fn write(&self, key: &Key, slots: &[u16], rows: &mut Rows, now: Now) {
         for slot in slots {
             if let Some(page) = self.pages.get(slot) {
@@ -285,13 +404,13 @@ mod tests {
             trouble: Some("HOST DIED".to_owned()),
             at: StoreTime::from_unix_millis(i64::MIN),
             missed: Some((StoreTime::from_unix_millis(i64::MIN), u64::MAX)),
-            story: Story {
-                told: vec!["HOST DIED".to_owned(), "MISSED".to_owned()],
-                has_returned: true,
-                is_scheduled: true,
-                calm_since: Some(day(20_000)),
-                calm_needed: 43_200_000,
-                ..Story::default()
+            details: Details {
+                kinds_sent: vec!["HOST DIED".to_owned(), "MISSED".to_owned()],
+                has_repeated_a_kind: true,
+                had_schedule: true,
+                stable_since: Some(day(20_000)),
+                stable_millis_needed: 43_200_000,
+                ..Details::default()
             },
         };
         let key = |number: usize| key(&format!("{number}{}", "\"".repeat(number % 252)));
@@ -306,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_page_of_an_earlier_version_gives_up_stories_and_nothing_else() {
+    fn a_full_page_of_an_earlier_version_gives_up_details_and_nothing_else() {
         let names = (0..7).map(|number| format!("job-{number}"));
         let page = LedgerPage {
             revision: 1,
@@ -317,12 +436,12 @@ mod tests {
         let mut entries = Ledger::read(copies).entries();
         for entry in entries.values_mut() {
             entry.at = day(2);
-            entry.story.told = vec!["NOT TRIED".to_owned(); 12];
+            entry.details.kinds_sent = vec!["NOT TRIED".to_owned(); 12];
         }
         save(copies, 1, &entries);
         let stored = Vec::from_iter(Ledger::read(copies).entries().into_values());
         assert_eq!(stored.len(), 7);
-        assert_eq!(stored[0].story.told.len(), 12);
+        assert_eq!(stored[0].details.kinds_sent.len(), 12);
         assert_eq!(stored[6], failing(day(2)));
     }
 
@@ -341,7 +460,7 @@ mod tests {
     }
 
     #[test]
-    fn neither_does_one_that_has_missed_the_deletion_of_a_page() {
+    fn a_server_that_has_missed_the_deletion_of_a_page_does_not_bring_the_trouble_back() {
         let copies = &mut [Rows::new(), Rows::new(), Rows::new()];
         save(copies, 1, &BTreeMap::from([(key("job"), failing(day(1)))]));
         let ledger = Ledger::read(copies);

@@ -34,7 +34,7 @@ pub(crate) use conversion::Conversion;
 pub(crate) use coverage::Coverage;
 pub(crate) use job_identity::JobIdentity;
 pub(crate) use journal::Journal;
-pub(crate) use ledger::{Ledger, LedgerEntry, Story};
+pub(crate) use ledger::{Ledger, LedgerEntry, SentAs};
 pub(crate) use mark::{Condition, Mark, MarkCheck, MarkKind};
 pub(crate) use note::ScheduleNote;
 pub(crate) use origins::{Origin, Origins};

@@ -62,7 +62,11 @@ pub(super) fn record_diagnoses(overview: &Overview) {
 
 pub(super) fn record_message(updates: &[KeyUpdate]) {
     if DIRECTORY.is_some()
-        && let Some(message) = Message::of("web-1", updates, None)
+        && let Some(message) = Message::of(
+            "web-1",
+            &crate::alert::Report::Changes(None, updates),
+            crate::system::clock::host_time(),
+        )
     {
         record(&serde_json::to_string(&message).expect("JSON"));
     }

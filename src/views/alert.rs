@@ -7,11 +7,10 @@ use std::cmp::Reverse;
 use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
-use crate::alert::KeyUpdate;
+use crate::alert::{KeyUpdate, Maintenance, Report, StoreDown, StoreUp};
 use crate::health::AlertSeverity;
 use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain, some_of};
-use crate::system::clock;
 use crate::system::moment::HostTime;
 
 /// How many items the text describes in full.
@@ -31,102 +30,88 @@ pub(crate) struct Message {
     changes: Vec<AlertItem>,
 }
 
-/// The end of an outage.
-pub(crate) struct Return<'a> {
-    pub away_since: HostTime,
-    /// The keys whose jobs it has kept from running, or has stopped.
-    pub jobs: Vec<&'a str>,
-    /// The keys without a schedule whose runs it has stopped. This may be the only message about those.
-    pub unscheduled: Vec<&'a str>,
+fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
+    let since = moment_in_zone(up.down_since, now);
+    let mut text = format!("{host} can use the store again, which it could not since {since}");
+    let mut scheduled = up.jobs.clone();
+    scheduled.retain(|job| !up.unscheduled.contains(job));
+    if !scheduled.is_empty() {
+        let jobs = some_of(&scheduled);
+        text += &format!(
+            ". The outage has held up {jobs}; you will be told of each due time that is lost"
+        );
+    }
+    if !up.unscheduled.is_empty() {
+        let jobs = some_of(&up.unscheduled);
+        text += &format!(". The outage has stopped a run of {jobs}");
+    }
+    AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
 }
 
-impl Return<'_> {
-    fn item(&self, host: &str) -> AlertItem {
-        let since = moment_in_zone(self.away_since, clock::host_time());
-        let mut text = format!("{host} can use the store again, which it could not since {since}");
-        let mut scheduled = self.jobs.clone();
-        scheduled.retain(|job| !self.unscheduled.contains(job));
-        if !scheduled.is_empty() {
-            let jobs = some_of(&scheduled);
-            text += &format!(
-                ". The outage has held up {jobs}; you will be told of each due time that is lost"
-            );
+fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
+    let time = |at| moment_in_zone(at, now);
+    let mut problem = format!(
+        "{host} cannot use the store, at least since {}",
+        time(down.since)
+    );
+    let mut step = format!("run 'dblock doctor' on {host}; no job can run there");
+    match down.maintenance {
+        Some(Maintenance::Until(end)) => {
+            problem += &format!(", during maintenance until {}", time(end));
+            step = "nothing; you will be told if the store is still away after that".to_owned();
         }
-        if !self.unscheduled.is_empty() {
-            let jobs = some_of(&self.unscheduled);
-            text += &format!(". The outage has stopped a run of {jobs}");
+        Some(Maintenance::Ended(end)) => {
+            problem += &format!(", and the maintenance has ended at {}", time(end));
         }
-        AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
+        None => {}
     }
+    let problem = format!("{problem}: {}", down.why);
+    AlertItem::new(
+        AlertEvent::StoreDown,
+        down.severity(),
+        &problem,
+        Some(&step),
+    )
 }
 
 impl Message {
-    /// Returns the message about a store that this host cannot use. `maintenance_end` is the end of the
-    /// block within which the outage began.
-    pub(crate) fn store_down(
-        host: &str,
-        since: HostTime,
-        why: &str,
-        maintenance_end: Option<HostTime>,
-    ) -> Self {
-        let now = clock::host_time();
-        let mut problem = format!(
-            "{host} cannot use the store, at least since {}",
-            moment_in_zone(since, now)
-        );
-        let mut severity = AlertSeverity::Critical;
-        let mut step = format!("run 'dblock doctor' on {host}; no job can run there");
-        match maintenance_end.map(|end| (now < end, moment_in_zone(end, now))) {
-            Some((true, end)) => {
-                problem += &format!(", during maintenance until {end}");
-                severity = AlertSeverity::Info;
-                step = "nothing; you will be told if the store is still away after that".to_owned();
+    /// Returns `None` if there is nothing to report. `now` is this host's time of day.
+    pub(crate) fn of(host: &str, report: &Report<'_>, now: HostTime) -> Option<Self> {
+        let mut items = match report {
+            Report::StoreDown(down) => vec![store_down(down, host, now)],
+            Report::Changes(up, updates) => {
+                let of_keys = updates.iter().flat_map(|update| items_of(update, now));
+                up.iter()
+                    .map(|up| store_up(up, host, now))
+                    .chain(of_keys)
+                    .collect()
             }
-            Some((false, end)) => problem += &format!(", and the maintenance has ended at {end}"),
-            None => {}
-        }
-        let problem = format!("{problem}: {why}");
-        let item = AlertItem::new(AlertEvent::StoreDown, severity, &problem, Some(&step));
-        Self::new(host, vec![item])
-    }
-
-    /// Returns the message with these updates, or `None` if there is nothing to report.
-    pub(crate) fn of(
-        host: &str,
-        updates: &[KeyUpdate],
-        store_is_back: Option<Return<'_>>,
-    ) -> Option<Self> {
-        let mut items = Vec::from_iter(store_is_back.map(|it| it.item(host)));
-        items.extend(updates.iter().flat_map(items_of));
+        };
         if items.is_empty() {
             return None;
         }
         items.sort_by_key(|item| (item.event, Reverse(item.severity)));
-        Some(Self::new(host, items))
+        Some(Self {
+            subject: subject(&items),
+            text: body(&items, None),
+            host: host.to_owned(),
+            changes: items,
+        })
     }
 
     /// Returns the text, wrapped if it goes to a terminal.
     pub(crate) fn text_for(&self, screen: Option<Screen>) -> String {
         body(&self.changes, screen)
     }
-
-    fn new(host: &str, items: Vec<AlertItem>) -> Self {
-        Self {
-            subject: subject(&items),
-            text: body(&items, None),
-            host: host.to_owned(),
-            changes: items,
-        }
-    }
 }
 
 /// Splits updates into batches that each make a short message, in which every item is described.
 /// There is at least one batch. `reserved` is the number of other items in the first message.
-pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize) -> Vec<&[KeyUpdate]> {
+pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize, now: HostTime) -> Vec<&[KeyUpdate]> {
     let mut batches = Vec::new();
     let (mut first, mut count, mut bytes) = (0, reserved, 0);
     for (index, update) in updates.iter().enumerate() {
-        let items = Vec::from_iter(items_of(update));
+        let items = Vec::from_iter(items_of(update, now));
         let own_bytes: usize = items.iter().map(|item| item.text(None).len() + 1).sum();
         let fits = count + items.len() <= DESCRIBED && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
@@ -140,10 +125,10 @@ pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize) -> Vec<&[KeyUpdate
     batches
 }
 
-fn items_of(update: &KeyUpdate) -> impl Iterator<Item = AlertItem> {
-    let now = clock::host_time();
-    let notices = update.notices.iter();
-    notices.map(move |notice| AlertItem::of_notice(&update.key, notice, now))
+fn items_of(update: &KeyUpdate, now: HostTime) -> impl Iterator<Item = AlertItem> {
+    let notifications = update.notifications.iter();
+    notifications
+        .map(move |notification| AlertItem::of_notification(&update.key, notification, now))
 }
 
 fn subject(items: &[AlertItem]) -> String {

@@ -211,6 +211,44 @@ fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
     }
 }
 
+/// A simulation runs whole rounds in virtual time, so every effect and the time have to be passed in.
+#[test]
+fn the_alert_layer_and_its_words_are_pure() {
+    const DATA: [&str; 6] = ["lock", "records", "schedule", "health", "alert", "views"];
+    // Some other phrases of `output/` read the clock.
+    const PHRASES: &str =
+        "at_host end_of missed_times moment_in_zone note plain rough sentences some_of";
+    const TYPES: [&str; 4] = ["clock::Tick", "StoreError", "ConfigError", "output::Screen"];
+    const STD: [&str; 4] = ["cmp", "collections", "mem", "time::Duration"];
+    let is_within = |path: &str, root: &str, parts: &[&str]| {
+        parts
+            .iter()
+            .any(|part| path.starts_with(&format!("{root}::{part}")))
+    };
+    let mut modules = Modules::of_dblock().0;
+    modules.retain(|module, _| is_within(module, "crate", &["alert", "views::alert"]));
+    assert!(modules.len() > 15, "only {} modules", modules.len());
+    for (module, code) in modules {
+        for path in paths(&code) {
+            let is_pure = match path.split("::").next() {
+                Some("std") => is_within(&path, "std", &STD),
+                Some("crate") => {
+                    is_within(&path, "crate", &DATA)
+                        || path.starts_with("crate::system::moment")
+                        || PHRASES
+                            .split(' ')
+                            .any(|name| path.ends_with(&format!("::{name}")))
+                        || TYPES.iter().any(|name| path.ends_with(name))
+                }
+                Some("sentences") => path.ends_with("::restart"),
+                Some("nix" | "libc" | "fastrand" | "jiff") => false,
+                _ => true,
+            };
+            assert!(is_pure, "{module} uses {path}");
+        }
+    }
+}
+
 /// Stored checksums depend on this code, so no change elsewhere may reach it.
 #[test]
 fn the_frozen_masking_imports_only_its_own_files() {

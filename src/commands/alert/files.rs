@@ -1,6 +1,6 @@
 //! The two files of an alert line on its host.
 
-use super::receiver::Receiver;
+use super::recipient::Recipient;
 use crate::alert::HostMemory;
 use crate::commands::state_file::StateFile;
 use crate::config::Sources;
@@ -8,24 +8,28 @@ use crate::output::Console;
 use crate::store::Endpoint;
 use crate::system::moment::HostTime;
 
-/// Exists while the receiver has been told of an outage, and not of its end. Earlier versions read
+/// Exists once `store-down` was sent, and until `store-up` is. Earlier versions read
 /// it too, so it can hold nothing but the outage's beginning.
 pub(super) struct OutageMark(StateFile);
 
 impl OutageMark {
     /// The mark is named after the `store`. If the settings are too broken to show one, it is named
     /// after what the line says about it, so a line that works again has to look for both.
-    pub(super) fn of(receiver: &Receiver, store: Option<&dyn Endpoint>, sources: &Sources) -> Self {
+    pub(super) fn of(
+        recipient: &Recipient,
+        store: Option<&dyn Endpoint>,
+        sources: &Sources,
+    ) -> Self {
         let store = store.map(Endpoint::identity);
         let subjects = Vec::from_iter(store.into_iter().chain([sources.choice_of_store()]));
         Self(StateFile::about(
-            receiver.key.as_str(),
-            &receiver.host,
+            recipient.key.as_str(),
+            &recipient.host,
             &subjects,
         ))
     }
 
-    /// Returns the beginning of the outage that has been told of, if there is one.
+    /// Returns the beginning of the outage that was sent, if there is one.
     pub(super) fn since(&self) -> Option<HostTime> {
         self.0
             .read(|text| text.parse().ok().map(HostTime::from_unix_millis))
@@ -50,11 +54,11 @@ impl OutageMark {
 pub(super) struct MemoryFile(StateFile);
 
 impl MemoryFile {
-    pub(super) fn of(receiver: &Receiver, store: &dyn Endpoint) -> Self {
-        let prefix = format!("{}-memory", receiver.key);
+    pub(super) fn of(recipient: &Recipient, store: &dyn Endpoint) -> Self {
+        let prefix = format!("{}-memory", recipient.key);
         Self(StateFile::about(
             &prefix,
-            &receiver.host,
+            &recipient.host,
             &[store.identity()],
         ))
     }

@@ -1,4 +1,4 @@
-//! The lease under which one host at a time tells a receiver.
+//! The lease under which one host at a time notifies a recipient.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::store::{Acquired, End, Limits, Store, retry};
 use crate::system::clock::{self, Tick};
 
-/// How long a host that dies while it tells holds up the others.
+/// How long a host that dies during a delivery holds up the others.
 const TTL: Duration = Duration::from_secs(12);
 
-/// The lock of a receiver's ledger. It is released when it is dropped. Nothing has to stop if it is
+/// The lock of a recipient's ledger. It is released when it is dropped. Nothing has to stop if it is
 /// lost: that only risks a second message.
 ///
 /// It is renewed only through [`Self::keep`], so a host that hangs loses it like one that dies.

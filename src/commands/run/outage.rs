@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::epilogue::{Epilogue, Hook, HookCall};
-use crate::commands::session::TOLERATED_OUTAGE;
+use crate::alert::TOLERATED_OUTAGE;
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
 use crate::lock::to_millis;

@@ -17,7 +17,7 @@ use crate::records::journal::{
 use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
 use crate::records::repeats::{BegunRun, Restart};
 use crate::records::variants::{Suspicion, Variant};
-use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, Story};
+use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
 use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
 use crate::records::{Repeats, Resolution};
@@ -373,12 +373,9 @@ fn notes_of_a_schedule() {
 #[test]
 fn page_of_a_ledger() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"MISMATCH","at":1799208000000,"missed":[1799107200000,2]}}}"#;
-    let told = LedgerEntry {
-        trouble: Some("MISMATCH".into()),
-        at: time(1799208000000),
-        missed: Some((time(1799107200000), 2)),
-        ..LedgerEntry::default()
-    };
+    let mut told = LedgerEntry::default();
+    told.open("MISMATCH", time(1799208000000));
+    told.set_sent_misses(Some((time(1799107200000), 2)));
     let entries = BTreeMap::from([(key(), told)]);
     let page = row(1000, [text, "", "", ""]);
 
@@ -394,22 +391,15 @@ fn page_of_a_ledger() {
 #[test]
 fn page_of_a_ledger_with_a_story() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"STUCK","at":1,"story":{"told":["FAILING","LATE"],"heard":"LATE","unconfirmed":"LATE","returned":true,"planned":true,"scheduled":true,"calm":2,"needed":3}}}}"#;
-    let told = LedgerEntry {
-        trouble: Some("STUCK".into()),
-        at: time(1),
-        missed: None,
-        story: Story {
-            told: vec!["FAILING".into(), "LATE".into()],
-            heard: Some("LATE".into()),
-            unconfirmed: Some("LATE".into()),
-            has_returned: true,
-            is_downgraded: true,
-            restore_noticed: None,
-            is_scheduled: true,
-            calm_since: Some(time(2)),
-            calm_needed: 3,
-        },
-    };
+    let mut told = LedgerEntry::default();
+    told.open("STUCK", time(1));
+    told.note_sent("LATE", SentAs::Downgraded, true);
+    told.note_kind("FAILING");
+    told.note_kind("LATE");
+    told.note_repeated_kind();
+    told.set_unconfirmed(Some("LATE".into()));
+    told.note_flap(Duration::from_millis(3), true);
+    told.note_stable(time(2));
     let page = row(1000, [text, "", "", ""]);
     let (mut ledger, mut written) = (Ledger::default(), Rows::new());
     ledger.update([(&key(), &told)]);

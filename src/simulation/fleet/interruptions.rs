@@ -1,18 +1,17 @@
 //! Nights of a job whose runs are interrupted, on hosts of this version and of 0.2.2. The real rules
-//! decide each start, and what `dblock alert` tells.
+//! decide each start, and what `dblock alert` sends.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::alert::{HostMemory, Notice, updates_for};
+use crate::alert::{HostMemory, Notification, Plan, Reading, Round, StoredLedger};
 use crate::health::{AlertSeverity, Overview};
 use crate::lease::call::Call;
 use crate::lock::{
     Claimant, End, Ending, Entry, Grant, Key, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,
 };
-use crate::records::{JobIdentity, LedgerEntry};
+use crate::records::{JobIdentity, Ledger};
 use crate::schedule::{self, CheckIn, CheckedIn, Course, Due, Every, Stage};
 use crate::simulation::setting;
 use crate::simulation::world::key;
@@ -67,7 +66,7 @@ struct Run {
 #[derive(Default)]
 struct Night {
     runs: Vec<Run>,
-    is_restart_told: bool,
+    is_restart_sent: bool,
 }
 
 struct Fleet {
@@ -76,8 +75,8 @@ struct Fleet {
     /// How many of the four hosts have version 0.2.2.
     old_hosts: usize,
     memory: Memory,
-    ledger: BTreeMap<Key, LedgerEntry>,
-    /// Whether the receiver has had a critical message, and no recovery since.
+    ledger: Ledger,
+    /// Whether the recipient has had a critical message, and no recovery since.
     has_incident: bool,
     night: Night,
 }
@@ -96,7 +95,7 @@ fn each_due_time_has_one_success_or_a_message() {
                 limit,
                 old_hosts,
                 memory: Memory::default(),
-                ledger: BTreeMap::new(),
+                ledger: Ledger::default(),
                 has_incident: false,
                 night: Night::default(),
             };
@@ -108,12 +107,12 @@ fn each_due_time_has_one_success_or_a_message() {
                         "seed {seed}, {limit:?}, {old_hosts} old hosts, night {night}: {rule}: {runs:?}"
                     );
                 }
-                restarts += usize::from(fleet.night.is_restart_told);
+                restarts += usize::from(fleet.night.is_restart_sent);
             }
             crate::simulation::recording::finish(seed);
         }
     }
-    println!("{restarts} restarts were told");
+    println!("{restarts} restarts were sent");
     assert!(restarts > 0);
 }
 
@@ -131,8 +130,8 @@ impl Fleet {
             self.start(3, due_at, Fate::Succeeds);
         }
         self.rng.shuffle(&mut hosts);
-        let is_store_away = self.rng.u8(..15) == 0;
-        for host in hosts.into_iter().filter(|_| !is_store_away) {
+        let is_store_unavailable = self.rng.u8(..15) == 0;
+        for host in hosts.into_iter().filter(|_| !is_store_unavailable) {
             let fate = FATES[self.rng.usize(..FATES.len())];
             self.start(host, due_at, fate);
             self.pass(2 * MINUTE);
@@ -159,10 +158,10 @@ impl Fleet {
             _ if successes > 1 => Err("it succeeded twice"),
             _ if successes == 0 && !self.has_incident => Err("a due time was lost in silence"),
             Limit::AtMostOnce if runs.len() > 1 => Err("it was started twice"),
-            Limit::Tries(_) if was_restarted && !self.night.is_restart_told => {
-                Err("nobody was told of a second start")
+            Limit::Tries(_) if was_restarted && !self.night.is_restart_sent => {
+                Err("nobody was notified of a second start")
             }
-            Limit::None | Limit::AtMostOnce if self.night.is_restart_told => {
+            Limit::None | Limit::AtMostOnce if self.night.is_restart_sent => {
                 Err("a needless message")
             }
             Limit::Tries(tries) if self.old_hosts == 0 && runs.len() > usize::from(tries) + 1 => {
@@ -289,26 +288,32 @@ impl Fleet {
         };
         overview.judge();
         crate::simulation::recording::record_diagnoses(&overview);
-        let receiver = Key::from_store("receiver".into());
-        for update in updates_for(
-            &receiver,
-            &self.ledger,
-            &overview,
-            &HostMemory::default(),
-            now.store_time(),
-        ) {
+        let recipient = Key::from_store("receiver".into());
+        let mut stored = StoredLedger::of(&[], now.store_time());
+        stored.ledger = self.ledger.clone();
+        let mut round = Round::new(recipient.clone(), HostMemory::default(), None);
+        let reading = Reading::Keys {
+            overview: &overview,
+            stored,
+            in_use: &[],
+        };
+        let Plan::Changes(changes) = round.plan(reading, overview.now) else {
+            panic!("the store answers");
+        };
+        for update in changes.updates {
             crate::simulation::recording::record_message(std::slice::from_ref(&update));
-            for notice in &update.notices {
-                self.night.is_restart_told |= matches!(notice, Notice::Restarted { .. });
-                self.has_incident |= notice.severity() == AlertSeverity::Critical;
-                self.has_incident &= !matches!(notice, Notice::Recovered { .. });
+            for notification in &update.notifications {
+                self.night.is_restart_sent |=
+                    matches!(notification, Notification::Restarted { .. });
+                self.has_incident |= notification.severity() == AlertSeverity::Critical;
+                self.has_incident &= !matches!(notification, Notification::Recovered { .. });
             }
             if let Some(last) = update.last_restart {
                 let mark =
-                    |rows: &mut _, now| schedule::note_restarts_told(rows, &receiver, last, now);
+                    |rows: &mut _, now| schedule::note_restarts_told(rows, &recipient, last, now);
                 store.amend(&key(), &mark).expect("a store");
             }
-            self.ledger.insert(update.key, update.entry);
+            self.ledger.update([(&update.key, &update.entry)]);
         }
     }
 }

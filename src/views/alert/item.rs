@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::alert::{Notice, Problem};
+use crate::alert::{Notification, Problem};
 use crate::health::{AlertSeverity, Diagnosis, Success};
 use crate::lock::Key;
 use crate::output::Screen;
@@ -61,32 +61,37 @@ impl AlertItem {
     }
 
     /// `now` is this host's time of day.
-    pub(super) fn of_notice(key: &Key, notice: &Notice, now: HostTime) -> Self {
-        match notice {
-            Notice::Trouble(problem) => Self::of_problem(AlertEvent::Trouble, key, problem),
-            Notice::Reminder(problem) => Self::of_problem(AlertEvent::Reminder, key, problem),
-            Notice::Recovered {
+    pub(super) fn of_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
+        match notification {
+            Notification::Trouble(problem) => Self::of_problem(AlertEvent::Trouble, key, problem),
+            Notification::Reminder(problem) => Self::of_problem(AlertEvent::Reminder, key, problem),
+            Notification::Recovered {
                 from,
                 success,
                 resolution,
             } => Self::of_recovery(key, from, success.as_ref(), resolution.as_deref(), now),
-            Notice::Missed(problem) => Self::of_problem(AlertEvent::Missed, key, problem),
-            Notice::Restarted { problem } => {
-                let name = Notice::RESTARTED;
+            Notification::Missed(problem) => Self::of_problem(AlertEvent::Missed, key, problem),
+            Notification::Restarted { problem } => {
+                let name = Notification::RESTARTED;
                 let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
                 let summary = format!("{key}: {name}. {}{rest}", first.to_uppercase());
                 let step = "check whether a part of the work was done twice";
                 Self {
                     key: Some(key.clone()),
                     diagnosis: Some(name.to_owned()),
-                    ..Self::new(AlertEvent::Trouble, notice.severity(), &summary, Some(step))
+                    ..Self::new(
+                        AlertEvent::Trouble,
+                        notification.severity(),
+                        &summary,
+                        Some(step),
+                    )
                 }
             }
-            Notice::Suspected { problem, step } => Self {
+            Notification::Suspected { problem, step } => Self {
                 key: Some(key.clone()),
                 ..Self::new(
                     AlertEvent::Suspected,
-                    notice.severity(),
+                    notification.severity(),
                     &format!("{key}: {problem}"),
                     Some(step),
                 )
@@ -121,7 +126,7 @@ impl AlertItem {
                 let at = moment_in_zone(run.at, now);
                 format!("It succeeded at {at} on {}", run.host)
             }
-            (None, None) if trouble == Notice::RESTARTED => {
+            (None, None) if trouble == Notification::RESTARTED => {
                 "You will hear more only if that run fails".to_owned()
             }
             (None, None) => "It no longer needs attention".to_owned(),

@@ -1,10 +1,10 @@
-//! What `dblock alert` of version 0.2.1 tells and records. `tests/compat` runs the real program.
+//! What `dblock alert` of version 0.2.1 sends and records. `tests/compat` runs the real program.
 
 use std::time::Duration;
 
 use super::message::Event;
 use crate::health::{Facts, Overview, Trouble};
-use crate::records::{LedgerEntry, Story};
+use crate::records::LedgerEntry;
 use crate::schedule::{ScheduleState, is_usual};
 use crate::simulation::world::key;
 use crate::system::moment::StoreTime;
@@ -19,29 +19,28 @@ pub(super) fn alert(
     let mut entry = before.clone();
     let mut events = Vec::new();
     if let Some(kind) = trouble(overview, facts) {
-        let is_change = |told: &String| kind != Trouble::Late && *told != kind.to_string();
-        if entry.trouble.as_ref().is_none_or(is_change) {
+        let is_change = |sent| kind != Trouble::Late && sent != kind.name();
+        if entry.open_incident().is_none_or(is_change) {
             events.push(Event::Trouble);
-        } else if now.since(entry.at) >= Duration::from_secs(86_400) {
+        } else if now.since(entry.sent_at()) >= Duration::from_secs(86_400) {
             events.push(Event::Reminder);
         }
         if !events.is_empty() {
-            entry.trouble = Some(kind.to_string());
-            entry.at = now;
+            entry.open(kind.name(), now);
         }
-    } else if entry.trouble.is_some() && !is_being_retried(facts) {
-        entry.trouble = None;
+    } else if entry.open_incident().is_some() && !is_being_retried(facts) {
+        entry.close();
         events.push(Event::Recovered);
     }
 
     let missed = facts.schedule.and_then(ScheduleState::missed);
-    entry.missed = missed.map(|gap| (gap.last, gap.total));
-    if entry.missed.is_some() && entry.missed != before.missed {
+    entry.set_sent_misses(missed.map(|gap| (gap.last, gap.total)));
+    if missed.is_some() && entry.sent_misses() != before.sent_misses() {
         events.push(Event::Missed);
     }
-    // It knows no stories, and keeps no entry that has nothing else.
-    if entry != before || (entry.trouble.is_none() && entry.missed.is_none()) {
-        entry.story = Story::default();
+    // Version 0.2.1 knows no details, and keeps no entry that has nothing else.
+    if entry != before || (entry.open_incident().is_none() && missed.is_none()) {
+        entry.forget_details();
     }
     (entry.tidied(), events)
 }

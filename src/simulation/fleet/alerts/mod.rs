@@ -1,12 +1,12 @@
-//! A month of a job that fails, hangs, is blocked and loses its store, as receivers of
-//! `dblock alert` hear of it.
+//! A month of a job that fails, hangs, is blocked and loses its store, as recipients of
+//! `dblock alert` are notified of it.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `plan.rs` | the job, and what goes wrong when |
 //! | `play.rs` | its runs in virtual time |
-//! | `receiver.rs`, `message.rs` | receivers, and the messages that they get |
-//! | `earlier.rs` | the rules of version 0.2.1, whose hosts may share a receiver |
+//! | `recipient.rs`, `message.rs` | recipients, and the messages that they get |
+//! | `earlier.rs` | the rules of version 0.2.1, whose hosts may share a recipient |
 //! | `oracle.rs` | what has to be true afterwards |
 
 mod earlier;
@@ -14,7 +14,7 @@ mod message;
 mod oracle;
 mod plan;
 mod play;
-mod receiver;
+mod recipient;
 
 use self::plan::{DAY, HOUR, Incident, Mishap, Plan};
 use crate::simulation::setting;
@@ -33,12 +33,12 @@ fn each_trouble_has_one_beginning_and_one_end() {
         crate::simulation::recording::finish(seed);
         months += 1;
         incidents += plan.incidents.len();
-        for (sum, receiver) in
+        for (sum, recipient) in
             messages
                 .iter_mut()
                 .zip([&outcome.earlier, &outcome.mixed, &outcome.current])
         {
-            *sum += receiver.messages.len();
+            *sum += recipient.messages.len();
         }
     }
     let [earlier, mixed, current] = messages;
@@ -68,7 +68,7 @@ fn messages_of_a_week(title: &str, plan: Plan, mishap: Mishap, minutes: u32) -> 
 }
 
 #[test]
-fn a_week_of_flapping_is_one_story_with_daily_reminders() {
+fn a_week_of_flapping_is_one_incident_with_daily_reminders() {
     let week =
         |title, runs| messages_of_a_week(title, Plan::every(1), Mishap::FailsEvery(runs), 7 * DAY);
     assert!(week("a minutely job fails at every other run", 2) <= 11);

@@ -5,24 +5,29 @@ use std::ops::Range;
 use super::message::{Event, Message};
 use super::plan::{DAY, HOUR, Incident, Mishap, Plan};
 use super::play::Outcome;
-use super::receiver::Receiver;
+use super::recipient::Recipient;
 use crate::health::AlertSeverity;
 
 /// Returns the rules that are broken.
 pub(super) fn judge(plan: &Plan, outcome: &Outcome) -> Vec<String> {
     let mut broken = Vec::new();
-    let receivers = [
+    let recipients = [
         ("a receiver", &outcome.current, 0),
         (
             "an unreliable receiver",
             &outcome.unreliable,
-            Receiver::DOWN_FOR,
+            Recipient::DOWN_FOR,
         ),
-        ("a receiver of both versions", &outcome.mixed, 0),
+        ("a recipient of both versions", &outcome.mixed, 0),
     ];
-    for (name, receiver, down_for) in receivers {
-        let faults = stories(&receiver.messages).err().into_iter();
-        let faults = faults.chain(untold_loss(plan, outcome, &receiver.messages, down_for));
+    for (name, recipient, down_for) in recipients {
+        let faults = open_times(&recipient.messages).err().into_iter();
+        let faults = faults.chain(unreported_loss(
+            plan,
+            outcome,
+            &recipient.messages,
+            down_for,
+        ));
         broken.extend(faults.map(|fault| format!("{name}: {fault}")));
     }
 
@@ -39,19 +44,19 @@ pub(super) fn judge(plan: &Plan, outcome: &Outcome) -> Vec<String> {
         }
         let [alone, mixed] =
             [&outcome.earlier, &outcome.mixed].map(|it| during(&it.messages, &minutes));
-        // Where `alert` always meets a run, that version never tells of a recovery.
-        let ends_its_stories = stories(alone).is_ok() && !plan.alert_meets_job;
+        // Where `alert` always meets a run, that version never sends a recovery.
+        let ends_its_incidents = open_times(alone).is_ok() && !plan.alert_meets_job;
         // Nor does it warn of a slow run within its grace before that becomes critical.
         let warnings = usize::from(incident.mishap == Mishap::Hangs);
-        if incident.mishap == Mishap::StoreIsAway
-            && ends_its_stories
+        if incident.mishap == Mishap::StoreIsUnavailable
+            && ends_its_incidents
             && messages.len() > alone.len()
         {
             broken.push(format!(
                 "{incident:?}: {messages:?} by this version, {alone:?} by 0.2.1"
             ));
         }
-        if ends_its_stories && mixed.len() > alone.len() + warnings {
+        if ends_its_incidents && mixed.len() > alone.len() + warnings {
             broken.push(format!(
                 "{incident:?}: {mixed:?} by both versions, {alone:?} by 0.2.1"
             ));
@@ -73,15 +78,15 @@ fn during<'a>(messages: &'a [Message], minutes: &Range<u32>) -> &'a [Message] {
 }
 
 /// Returns the time from each beginning to its end.
-fn stories(messages: &[Message]) -> Result<Vec<Range<u32>>, String> {
-    let mut stories = Vec::new();
+fn open_times(messages: &[Message]) -> Result<Vec<Range<u32>>, String> {
+    let mut open_times = Vec::new();
     let mut began = None;
     for message in messages {
         for event in &message.events {
             match (event, began) {
                 (Event::Trouble, None) => began = Some(message.minute),
                 (Event::Recovered, Some(minute)) => {
-                    stories.push(minute..message.minute);
+                    open_times.push(minute..message.minute);
                     began = None;
                 }
                 (Event::Reminder | Event::Recovered, None) => {
@@ -93,18 +98,18 @@ fn stories(messages: &[Message]) -> Result<Vec<Range<u32>>, String> {
     }
     match began {
         Some(minute) => Err(format!("the trouble since minute {minute} has no end")),
-        None => Ok(stories),
+        None => Ok(open_times),
     }
 }
 
 /// Finds a due time without a success, after which no message has come in time.
-fn untold_loss(
+fn unreported_loss(
     plan: &Plan,
     outcome: &Outcome,
     messages: &[Message],
     down_for: u32,
 ) -> Option<String> {
-    let is_told = |minute: &u32| {
+    let is_reported = |minute: &u32| {
         let Some(incident) = plan.incident_at(*minute) else {
             return false;
         };
@@ -115,17 +120,17 @@ fn untold_loss(
             _ if plan.grace.is_some() && incident.is_flapping() => return true,
             // It may be retired before its grace has passed.
             Mishap::FailsAndIsRetired if plan.grace.is_some() => return true,
-            Mishap::Maintenance { .. } | Mishap::StoreIsAway => {
+            Mishap::Maintenance { .. } | Mishap::StoreIsUnavailable => {
                 noticed.max(incident.minutes.end) + DAY
             }
             _ => noticed + DAY,
         };
         !during(messages, &(*minute..deadline + down_for)).is_empty()
     };
-    let untold = outcome.lost.iter().find(|minute| !is_told(minute))?;
+    let unreported = outcome.lost.iter().find(|minute| !is_reported(minute))?;
     Some(format!(
-        "nobody was told of minute {untold}, in {:?}",
-        plan.incident_at(*untold)
+        "nobody was notified of minute {unreported}, in {:?}",
+        plan.incident_at(*unreported)
     ))
 }
 
@@ -135,8 +140,8 @@ fn judge_incident(
     messages: &[Message],
     mails: usize,
 ) -> Option<&'static str> {
-    let Ok(stories) = stories(messages) else {
-        return Some("the story does not end before the next incident");
+    let Ok(open_times) = open_times(messages) else {
+        return Some("the incident does not end before the next mishap");
     };
     let is_too_many = |five: &[Message]| five[4].minute - five[0].minute < DAY;
     match incident.mishap {
@@ -149,17 +154,17 @@ fn judge_incident(
             let is_noisy = messages.windows(5).any(is_too_many);
             is_noisy.then_some("there are more than four messages in a day")
         }
-        // Such a job recovers by itself, and only the gap that it leaves is told.
-        Mishap::StoreIsAway if plan.period <= HOUR && incident.minutes.len() >= 5 => {
-            (!stories.is_empty() || messages.len() > 1)
+        // Such a job recovers by itself, and only the gap that it leaves is sent.
+        Mishap::StoreIsUnavailable if plan.period <= HOUR && incident.minutes.len() >= 5 => {
+            (!open_times.is_empty() || messages.len() > 1)
                 .then_some("the end of an outage is a trouble")
         }
-        Mishap::StoreIsAway => (stories.len() > 1).then_some("it has several beginnings"),
+        Mishap::StoreIsUnavailable => (open_times.len() > 1).then_some("it has several beginnings"),
         _ => {
             let must_be_seen =
                 plan.grace.is_none() && !plan.alert_meets_job && !incident.minutes.is_empty();
-            let is_one_story = stories.len() == 1 || (stories.is_empty() && !must_be_seen);
-            (!is_one_story).then_some("it is not one story")
+            let is_one_incident = open_times.len() == 1 || (open_times.is_empty() && !must_be_seen);
+            (!is_one_incident).then_some("it is not one incident")
         }
     }
 }

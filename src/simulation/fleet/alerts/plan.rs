@@ -19,7 +19,7 @@ pub(super) enum Mishap {
     /// The first run lasts until the end, and then fails.
     Hangs,
     /// Neither the job nor `dblock alert` reaches the store.
-    StoreIsAway,
+    StoreIsUnavailable,
     /// `dblock block --for`.
     Maintenance {
         stops_cron: bool,
@@ -119,7 +119,7 @@ fn random_mishap(period: u32, rng: &mut Rng) -> Mishap {
         7..9 if period < HOUR => Mishap::FailsAtRandom,
         7..11 => Mishap::CronStops,
         11..13 => Mishap::Hangs,
-        13..15 => Mishap::StoreIsAway,
+        13..15 => Mishap::StoreIsUnavailable,
         15..18 => Mishap::Maintenance {
             stops_cron: rng.bool(),
         },

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::plan::{DAY, Incident, Mishap, Plan};
-use super::receiver::{Receiver, Version};
+use super::recipient::{Recipient, Version};
 use crate::health::{Overview, Past, RUNS};
 use crate::lease::call::Call;
 use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Request, Terms, Ttl, millis};
@@ -19,18 +19,18 @@ use crate::system::moment::{HostTime, StoreTime};
 const BEGIN: i64 = 20_000 * 86_400_000;
 const ALERT_EVERY: u32 = 5;
 
-/// What has happened, and what four receivers have heard of it.
+/// What has happened, and what four recipients were sent about it.
 pub(super) struct Outcome {
     /// The due times without a success.
     pub lost: Vec<u32>,
     /// The starts that were blocked, and have said so to cron.
     pub mail: Vec<u32>,
-    pub current: Receiver,
+    pub current: Recipient,
     /// Its command fails for hours at a time.
-    pub unreliable: Receiver,
-    pub earlier: Receiver,
-    /// Hosts of both versions tell it.
-    pub mixed: Receiver,
+    pub unreliable: Recipient,
+    pub earlier: Recipient,
+    /// Hosts of both versions notify it.
+    pub mixed: Recipient,
 }
 
 struct Run {
@@ -66,10 +66,10 @@ pub(super) fn play(plan: &Plan) -> Outcome {
         outcome: Outcome {
             lost: Vec::new(),
             mail: Vec::new(),
-            current: Receiver::default(),
-            unreliable: Receiver::default(),
-            earlier: Receiver::default(),
-            mixed: Receiver::default(),
+            current: Recipient::default(),
+            unreliable: Recipient::default(),
+            earlier: Recipient::default(),
+            mixed: Recipient::default(),
         },
     };
     for minute in 0..plan.minutes {
@@ -108,16 +108,17 @@ impl Player<'_> {
                 self.outcome.lost.push(minute);
             }
         }
-        let is_store_away = incident.is_some_and(|it| it.mishap == Mishap::StoreIsAway);
-        if minute.is_multiple_of(ALERT_EVERY) && is_store_away {
+        let is_store_unavailable =
+            incident.is_some_and(|it| it.mishap == Mishap::StoreIsUnavailable);
+        if minute.is_multiple_of(ALERT_EVERY) && is_store_unavailable {
             let Outcome {
                 current,
                 unreliable,
                 mixed,
                 ..
             } = &mut self.outcome;
-            for receiver in [current, unreliable, mixed] {
-                receiver.miss_store(HostTime::from_unix_millis(time(minute, 0)));
+            for recipient in [current, unreliable, mixed] {
+                recipient.miss_store(HostTime::from_unix_millis(time(minute, 0)));
             }
         } else if minute.is_multiple_of(ALERT_EVERY) {
             let second = if self.plan.alert_meets_job { 2 } else { 30 };
@@ -175,7 +176,9 @@ impl Player<'_> {
     /// Starts the job, and returns whether its due time will have a success.
     fn start(&mut self, minute: u32, incident: Option<&Incident>) -> bool {
         if let Some(
-            Mishap::CronStops | Mishap::StoreIsAway | Mishap::Maintenance { stops_cron: true },
+            Mishap::CronStops
+            | Mishap::StoreIsUnavailable
+            | Mishap::Maintenance { stops_cron: true },
         ) = incident.map(|incident| incident.mishap)
         {
             return false;
@@ -299,7 +302,7 @@ impl Player<'_> {
             Version::Earlier
         };
         outcome.mixed.alert(either, &overview, minute, now);
-        let version = if Receiver::is_down_at(minute) {
+        let version = if Recipient::is_down_at(minute) {
             Version::CurrentButFails
         } else {
             Version::Current

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::{Diagnosis, Facts, FollowUp, NextStep, Trouble};
+use crate::health::{Diagnosis, Facts, FollowUp, NextStep, Symptom, Trouble};
 use crate::lock::State;
 use crate::output::sentences::missed_times;
 use crate::records::LedgerEntry;
@@ -19,7 +19,7 @@ const QUESTION: &str = "find out whether the job's results were lost too";
 /// The last success of a job that this host has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct SeenSuccess {
+pub(in crate::alert) struct SeenSuccess {
     at: StoreTime,
     host: String,
     /// The last due time that had been missed by then.
@@ -29,16 +29,18 @@ pub(super) struct SeenSuccess {
 }
 
 impl SeenSuccess {
-    /// Returns what to remember of a job now. A lost success stays until the receiver has heard of the
+    /// Returns what to remember of a job now. A lost success stays until the recipient knows of the
     /// due times that seem missed because of it, or a person has resolved the job.
-    pub(super) fn after(
+    pub(in crate::alert) fn after(
         before: Option<Self>,
         state: &ScheduleState,
-        told: Option<&LedgerEntry>,
+        entry: Option<&LedgerEntry>,
     ) -> Option<Self> {
         if let Some(mut seen) = before {
-            let told_miss = told.and_then(|entry| entry.missed).map(|(last, _)| last);
-            let known_miss = seen.last_miss.max(told_miss.unwrap_or_default());
+            let sent_miss = entry
+                .and_then(LedgerEntry::sent_misses)
+                .map(|(last, _)| last);
+            let known_miss = seen.last_miss.max(sent_miss.unwrap_or_default());
             if state.has_lost_success(seen.at, known_miss) {
                 seen.lost_since.get_or_insert(state.job.now);
                 return Some(seen);
@@ -58,7 +60,7 @@ impl SeenSuccess {
         })
     }
 
-    pub(super) fn restore(&self) -> Option<Restore<'_>> {
+    pub(in crate::alert) fn restore(&self) -> Option<Restore<'_>> {
         Some(Restore {
             noticed: self.lost_since?,
             success: Some(self),
@@ -68,14 +70,14 @@ impl SeenSuccess {
 
 /// The store has lost a success of one job.
 #[derive(Clone, Copy)]
-pub(super) struct Restore<'a> {
+pub(in crate::alert) struct Restore<'a> {
     pub noticed: StoreTime,
     /// `None` if only another host has seen it, or if the job has no schedule.
     success: Option<&'a SeenSuccess>,
 }
 
 impl Restore<'_> {
-    pub(super) fn seen_elsewhere(noticed: StoreTime) -> Self {
+    pub(in crate::alert) fn seen_elsewhere(noticed: StoreTime) -> Self {
         Self {
             noticed,
             success: None,
@@ -83,7 +85,7 @@ impl Restore<'_> {
     }
 
     /// Returns whether a diagnosis comes from the store's old state, and not from anything since.
-    pub(super) fn explains(&self, kind: Trouble, facts: Facts<'_>) -> bool {
+    pub(in crate::alert) fn inhibits(&self, kind: Trouble, facts: Facts<'_>) -> bool {
         let is_new =
             |at: Option<StoreTime>| at > Some(self.success.map_or(self.noticed, |run| run.at));
         let mut expired = facts.rows.iter().filter(|row| row.state == State::Expired);
@@ -95,10 +97,7 @@ impl Restore<'_> {
         let has_failed_since = is_new(job.failed_at())
             || expired.any(|run| is_new(run.grant_time()))
             || failed_run.is_some_and(|run| is_new(run.grant_time()));
-        let lacks_success = match kind {
-            Trouble::HostDied | Trouble::NotTried | Trouble::Failing | Trouble::Late => true,
-            Trouble::Stuck | Trouble::Mismatch | Trouble::Blocked | Trouble::Missed => false,
-        };
+        let lacks_success = kind.policy().symptom != Symptom::Other;
         let is_settled = job.was_ever_settled() && is_new(Some(job.since()));
         lacks_success
             && !has_failed_since
@@ -107,7 +106,7 @@ impl Restore<'_> {
     }
 
     /// Returns the warning. It keeps the `kind` that every other host gives the trouble.
-    pub(super) fn diagnosis(&self, kind: Trouble, facts: Facts<'_>) -> Diagnosis {
+    pub(in crate::alert) fn diagnosis(&self, kind: Trouble, facts: Facts<'_>) -> Diagnosis {
         let mut headline = self.describe(facts);
         let next_due = self.success.zip(facts.schedule).and_then(|(run, state)| {
             state
@@ -129,7 +128,11 @@ impl Restore<'_> {
     }
 
     /// Describes due times that only seem missed, if these are such.
-    pub(super) fn diagnosis_of_gap(&self, gap: Missed, facts: Facts<'_>) -> Option<Diagnosis> {
+    pub(in crate::alert) fn diagnosis_of_gap(
+        &self,
+        gap: Missed,
+        facts: Facts<'_>,
+    ) -> Option<Diagnosis> {
         let times = missed_times(gap, facts.now);
         let headline = format!(
             "{}. It runs again, and the store has no success {times}",

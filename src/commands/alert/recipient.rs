@@ -1,4 +1,4 @@
-//! Whom an alert line tells, and how.
+//! Whom an alert line notifies, and how.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -18,12 +18,13 @@ use crate::job::hook::{HookError, RunningHook};
 use crate::lock::Key;
 use crate::output;
 use crate::records::Ledger;
+use crate::system::clock;
 use crate::views::alert::{Message, batches};
 
 /// How long `--command` may take.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The message has not arrived, so it is not marked as told.
+/// The message has not arrived, so it is not recorded as sent.
 #[derive(Debug, thiserror::Error)]
 #[error("the --command {why}, so the next run will try again to send this: {subject}")]
 pub(super) struct Undelivered {
@@ -31,7 +32,7 @@ pub(super) struct Undelivered {
     subject: String,
 }
 
-pub(super) struct Receiver {
+pub(super) struct Recipient {
     /// The key of its ledger.
     pub key: Key,
     pub host: String,
@@ -40,14 +41,14 @@ pub(super) struct Receiver {
     hidden: &'static [&'static str],
 }
 
-impl Receiver {
+impl Recipient {
     pub(super) fn new(args: &AlertArgs, settings: Option<&Settings>) -> Result<Self, Error> {
         let who = config::claimant(&[], None);
-        // This is a stored format: another checksum makes a receiver that has been told nothing.
+        // This is a stored format: another checksum makes a recipient to which nothing was sent.
         let (kind, name): (&str, OsString) = match (&args.name, &args.command) {
             (Some(name), _) => ("name", name.into()),
             (None, Some(command)) => ("command", command.clone()),
-            // A person who tries the line must not take the news away from cron's mail.
+            // A person who tries the line must not take the notifications away from cron's mail.
             (None, None) if screen().is_some() => ("terminal", who.user.into()),
             (None, None) => ("mail", config::mail_to().unwrap_or(who.user.into())),
         };
@@ -73,7 +74,7 @@ impl Receiver {
         reserved: usize,
     ) -> Vec<&'a [KeyUpdate]> {
         match self.command {
-            Some(_) => batches(updates, reserved),
+            Some(_) => batches(updates, reserved, clock::host_time()),
             // Cron makes one mail of all that is printed.
             None => vec![updates],
         }

@@ -1,9 +1,9 @@
-//! A receiver of alerts: its ledger, and the messages that it gets.
+//! A recipient of alerts: its ledger, and the messages that it gets.
 
 use super::earlier;
 use super::message::{Event, Message};
 use super::plan::HOUR;
-use crate::alert::{HostMemory, Notice, updates_for};
+use crate::alert::{HostMemory, Notification, Plan, Reading, Round, StoredLedger};
 use crate::health::{AlertSeverity, Overview};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
@@ -21,16 +21,16 @@ pub(super) enum Version {
 }
 
 #[derive(Default)]
-pub(super) struct Receiver {
+pub(super) struct Recipient {
     rows: Rows,
     /// The files of its host with the current version.
     memory: HostMemory,
-    away_since: Option<HostTime>,
+    down_since: Option<HostTime>,
     pub messages: Vec<Message>,
 }
 
-impl Receiver {
-    /// How long the command of an unreliable receiver fails at a time.
+impl Recipient {
+    /// How long the command of an unreliable recipient fails at a time.
     pub(super) const DOWN_FOR: u32 = 5 * HOUR;
 
     pub(super) fn is_down_at(minute: u32) -> bool {
@@ -39,7 +39,7 @@ impl Receiver {
 
     /// Notes a start that cannot reach the store.
     pub(super) fn miss_store(&mut self, now: HostTime) {
-        self.away_since.get_or_insert(now);
+        self.down_since.get_or_insert(now);
     }
 
     pub(super) fn alert(&mut self, version: Version, overview: &Overview, minute: u32, now: Now) {
@@ -48,19 +48,32 @@ impl Receiver {
         let mut known = ledger.entries();
         // Also if the other host gets the lock, this one has started.
         let time = now.store_time();
-        self.memory
-            .observe(overview, &known, self.away_since.take(), time);
+        let mut round = Round::new(own_key.clone(), self.memory.clone(), self.down_since.take());
+        let stored = StoredLedger::of(std::slice::from_ref(&self.rows), time);
+        let Plan::Changes(mut changes) = round.plan(
+            Reading::Keys {
+                overview,
+                stored,
+                in_use: &[],
+            },
+            overview.now,
+        ) else {
+            panic!("the store answers");
+        };
+        self.memory = round.memory;
         self.memory.last_report = Some(time);
         let (entry, events, severity) = match version {
             Version::Current | Version::CurrentButFails => {
-                let Some(update) =
-                    updates_for(&own_key, &known, overview, &self.memory, time).pop()
-                else {
+                let Some(update) = changes.updates.pop() else {
                     return;
                 };
                 crate::simulation::recording::record_message(std::slice::from_ref(&update));
-                let events = Vec::from_iter(update.notices.iter().map(event_of));
-                let severity = update.notices.iter().map(Notice::severity).max();
+                let events = Vec::from_iter(update.notifications.iter().map(event_of));
+                let severity = update
+                    .notifications
+                    .iter()
+                    .map(Notification::severity)
+                    .max();
                 match (version, update.entry_meanwhile) {
                     (Version::CurrentButFails, Some(entry)) => (entry, Vec::new(), None),
                     (Version::CurrentButFails, None) if !events.is_empty() => return,
@@ -86,13 +99,13 @@ impl Receiver {
     }
 }
 
-fn event_of(notice: &Notice) -> Event {
-    match notice {
-        Notice::Trouble(_) => Event::Trouble,
-        Notice::Reminder(_) => Event::Reminder,
-        Notice::Recovered { .. } => Event::Recovered,
-        Notice::Missed(_) => Event::Missed,
-        Notice::Restarted { .. } => panic!("no line limits its tries"),
-        Notice::Suspected { .. } => panic!("there is only one command"),
+fn event_of(notification: &Notification) -> Event {
+    match notification {
+        Notification::Trouble(_) => Event::Trouble,
+        Notification::Reminder(_) => Event::Reminder,
+        Notification::Recovered { .. } => Event::Recovered,
+        Notification::Missed(_) => Event::Missed,
+        Notification::Restarted { .. } => panic!("no line limits its tries"),
+        Notification::Suspected { .. } => panic!("there is only one command"),
     }
 }

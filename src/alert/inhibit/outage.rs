@@ -1,7 +1,7 @@
-//! What an outage of the store explains, once it is over.
+//! Which alarms an outage of the store inhibits, once it is over. `round.rs` sends the outage itself.
 //!
-//! The receiver knows of the outage. So a job that is about to recover by itself is left alone, and its
-//! lost due times are told afterwards. Only a job that needs a person becomes a trouble.
+//! The recipient knows of the outage. So a job that is about to recover by itself is left alone, and its
+//! lost due times are sent afterwards. Only a job that needs a person becomes a trouble.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::health::suggestions::Rerun;
-use crate::health::{Diagnosis, Facts, Overview, Trouble};
+use crate::health::{Diagnosis, Facts, Overview, Symptom, Trouble};
 use crate::lock::{Holder, Key, Kind, State};
 use crate::output::text::moment_in_zone;
 use crate::records::journal::Missed;
@@ -25,7 +25,7 @@ const SAME_MINUTE: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Outage {
+pub(in crate::alert) struct Outage {
     /// When the line last used the store before it. The outage began between this and `noticed`.
     last_seen: StoreTime,
     noticed: HostTime,
@@ -33,13 +33,13 @@ pub(super) struct Outage {
     ended: StoreTime,
     /// The keys whose jobs it has kept from running, or has stopped.
     jobs: BTreeSet<String>,
-    /// The keys without a schedule whose runs it has stopped. Those of an earlier outage have been told.
+    /// The keys without a schedule whose runs it has stopped. Those of an earlier outage have been sent.
     unscheduled: BTreeSet<String>,
 }
 
 impl Outage {
     /// Looks at the keys when the store is back.
-    pub(super) fn new(
+    pub(in crate::alert) fn new(
         overview: &Overview,
         known: &BTreeMap<Key, LedgerEntry>,
         (last_seen, noticed): (StoreTime, HostTime),
@@ -53,7 +53,9 @@ impl Outage {
         };
         for key in overview.keys() {
             let facts = overview.facts(key);
-            let was_well = known.get(key).is_none_or(|entry| entry.trouble.is_none());
+            let was_well = known
+                .get(key)
+                .is_none_or(|entry| entry.open_incident().is_none());
             let is_stopped = was_well && outage.has_stopped_a_run(facts);
             // During maintenance, the job would not have run anyway.
             let is_held_up = outage.lost_due_time(facts).is_some() && !overview.is_blocked(key);
@@ -68,7 +70,7 @@ impl Outage {
     }
 
     /// Two outages are one if the jobs have had no time to recover between them.
-    pub(super) fn joined_to(mut self, earlier: Option<Self>) -> Self {
+    pub(in crate::alert) fn joined_to(mut self, earlier: Option<Self>) -> Self {
         if let Some(earlier) = earlier.filter(|it| self.last_seen.since(it.ended) < RECOVERY) {
             self.last_seen = earlier.last_seen;
             self.noticed = earlier.noticed;
@@ -77,11 +79,11 @@ impl Outage {
         self
     }
 
-    pub(super) fn jobs(&self) -> impl Iterator<Item = &str> {
+    pub(in crate::alert) fn jobs(&self) -> impl Iterator<Item = &str> {
         self.jobs.iter().map(String::as_str)
     }
 
-    pub(super) fn unscheduled(&self) -> impl Iterator<Item = &str> {
+    pub(in crate::alert) fn unscheduled(&self) -> impl Iterator<Item = &str> {
         self.unscheduled.iter().map(String::as_str)
     }
 
@@ -121,22 +123,20 @@ impl Outage {
     }
 
     /// Returns whether the outage is the reason for a diagnosis.
-    pub(super) fn explains(&self, kind: Trouble, facts: Facts<'_>) -> bool {
+    pub(in crate::alert) fn inhibits(&self, kind: Trouble, facts: Facts<'_>) -> bool {
         if !self.jobs.contains(facts.key.as_str()) || facts.has_missed_its_chance_after(self.ended)
         {
             return false;
         }
-        match kind {
-            Trouble::HostDied | Trouble::Failing => self.has_stopped_a_run(facts),
-            Trouble::NotTried | Trouble::Late => {
-                self.lost_due_time(facts).is_some() || self.has_stopped_a_run(facts)
-            }
-            Trouble::Stuck | Trouble::Mismatch | Trouble::Blocked | Trouble::Missed => false,
+        match kind.policy().symptom {
+            Symptom::FailedRun => self.has_stopped_a_run(facts),
+            Symptom::NoRun => self.lost_due_time(facts).is_some() || self.has_stopped_a_run(facts),
+            Symptom::Other => false,
         }
     }
 
     /// Returns whether the job may yet run without anybody's help.
-    pub(super) fn may_recover(&self, facts: Facts<'_>) -> bool {
+    pub(in crate::alert) fn may_recover(&self, facts: Facts<'_>) -> bool {
         if let Some(run) = facts.oldest_row(Holder::is_running) {
             let usual = facts.usual();
             let grace = facts.schedule.and_then(|state| state.job.given_grace());
@@ -159,7 +159,7 @@ impl Outage {
     }
 
     /// Returns the diagnosis of a job that needs a person, with the outage as its cause.
-    pub(super) fn restate(&self, diagnosis: &Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    pub(in crate::alert) fn restate(&self, diagnosis: &Diagnosis, facts: Facts<'_>) -> Diagnosis {
         let outage = self.describe(facts.now);
         match self.lost_due_time(facts) {
             Some(due) if diagnosis.kind == Trouble::NotTried => {
@@ -174,13 +174,13 @@ impl Outage {
     }
 
     /// Returns whether the outage has cost a job some of these due times.
-    pub(super) fn explains_gap(&self, key: &Key, gap: Missed) -> bool {
+    pub(in crate::alert) fn has_caused_gap(&self, key: &Key, gap: Missed) -> bool {
         // The due time of a run that it has stopped lies before it.
         let was_held_up = gap.last >= self.last_seen || self.jobs.contains(key.as_str());
         was_held_up && gap.first <= self.ended
     }
 
-    pub(super) fn describe(&self, now: HostTime) -> String {
+    pub(in crate::alert) fn describe(&self, now: HostTime) -> String {
         let (from, to) = (
             moment_in_zone(self.noticed, now),
             moment_in_zone(self.ended, now),

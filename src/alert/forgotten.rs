@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::notice::KeyUpdate;
+use super::notification::KeyUpdate;
 use crate::health::{Facts, Overview};
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
 
-/// The troubles that the receiver has been told of, and not of their end, by key.
+/// The incidents whose beginning was sent, and not their end, by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct OpenIncidents(BTreeMap<String, Incident>);
+pub(super) struct OpenIncidents(BTreeMap<String, OpenIncident>);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct Incident {
+struct OpenIncident {
     trouble: String,
-    /// When the receiver last heard of it.
+    /// When the incident was last sent.
     at: StoreTime,
     /// Whether the ledger has lost it in a restore.
     is_forgotten: bool,
@@ -40,7 +40,9 @@ impl OpenIncidents {
             let key = Key::from_store(key.clone());
             incident.is_forgotten |= is_restore_new;
             incident.has_had_schedule |= overview.schedule_of(&key).is_some();
-            let is_known = known.get(&key).is_some_and(|entry| entry.at >= incident.at);
+            let is_known = known
+                .get(&key)
+                .is_some_and(|entry| entry.sent_at() >= incident.at);
             incident.is_forgotten && !is_known
         });
         for (key, entry) in known {
@@ -48,20 +50,20 @@ impl OpenIncidents {
         }
     }
 
-    /// Notes what this host has told the receiver.
-    pub(super) fn note_told(&mut self, update: &KeyUpdate) {
-        if update.tells_of_recovery() {
+    /// Notes what this host has sent.
+    pub(super) fn note_sent(&mut self, update: &KeyUpdate) {
+        if update.has_recovery() {
             self.0.remove(update.key.as_str());
         }
         self.open(&update.key, &update.entry);
     }
 
     fn open(&mut self, key: &Key, entry: &LedgerEntry) {
-        if let Some(trouble) = &entry.trouble {
-            let incident = Incident {
-                trouble: trouble.clone(),
-                at: entry.at,
-                ..Incident::default()
+        if let Some(trouble) = entry.open_incident() {
+            let incident = OpenIncident {
+                trouble: trouble.to_owned(),
+                at: entry.sent_at(),
+                ..OpenIncident::default()
             };
             self.0.insert(key.to_string(), incident);
         }
@@ -76,14 +78,13 @@ impl OpenIncidents {
     pub(super) fn recall(&self, facts: Facts<'_>, mut entry: LedgerEntry) -> LedgerEntry {
         let incident = self.0.get(facts.key.as_str());
         if let Some(incident) = incident.filter(|it| it.is_forgotten && it.is_over(facts)) {
-            entry.trouble = Some(incident.trouble.clone());
-            entry.at = incident.at;
+            entry.open(&incident.trouble, incident.at);
         }
         entry
     }
 }
 
-impl Incident {
+impl OpenIncident {
     /// The store has also forgotten the failures behind it, so a job that merely looks well proves nothing.
     fn is_over(&self, facts: Facts<'_>) -> bool {
         let succeeded_at = facts.success().map(|run| run.at);

@@ -1,14 +1,52 @@
-//! What a receiver is told about a key.
+//! What is sent to a recipient. `views/alert.rs` has the words.
 
-use crate::health::{AlertSeverity, Diagnosis, Success};
+use crate::health::{AlertSeverity, Diagnosis, Success, Trouble};
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::schedule::ScheduleState;
 use crate::system::moment::{HostTime, StoreTime};
 
-/// Something about one key that the receiver does not know yet.
+/// The contents of one message.
+pub(crate) enum Report<'a> {
+    StoreDown(&'a StoreDown),
+    Changes(Option<StoreUp<'a>>, &'a [KeyUpdate]),
+}
+
+/// This host cannot use the store.
+pub(crate) struct StoreDown {
+    pub since: HostTime,
+    pub why: String,
+    pub maintenance: Option<Maintenance>,
+}
+
+/// The block of all watched jobs within which an outage began.
+#[derive(Clone, Copy)]
+pub(crate) enum Maintenance {
+    Until(HostTime),
+    Ended(HostTime),
+}
+
+impl StoreDown {
+    pub(crate) fn severity(&self) -> AlertSeverity {
+        match self.maintenance {
+            Some(Maintenance::Until(_)) => AlertSeverity::Info,
+            Some(Maintenance::Ended(_)) | None => AlertSeverity::Critical,
+        }
+    }
+}
+
+/// The end of an outage, which is only information.
+pub(crate) struct StoreUp<'a> {
+    pub down_since: HostTime,
+    /// The keys whose jobs the outage has kept from running, or has stopped.
+    pub jobs: Vec<&'a str>,
+    /// The keys without a schedule whose runs it has stopped. This may be the only message about those.
+    pub unscheduled: Vec<&'a str>,
+}
+
+/// Something about one key that the recipient does not know yet.
 #[derive(Debug)]
-pub(crate) enum Notice {
+pub(crate) enum Notification {
     /// The key is in trouble, or in another kind of trouble than before.
     Trouble(Problem),
     /// Trouble has lasted for a day since it was last reported.
@@ -26,16 +64,16 @@ pub(crate) enum Notice {
     /// A job with limited tries was started again after an interruption. The key's state has no part
     /// in this, so the ledger does not have it.
     Restarted { problem: String },
-    /// The key may have two jobs. This is said once, and has no end.
+    /// The key may have two jobs. This is sent once, and has no end.
     Suspected { problem: String, step: String },
 }
 
-/// A diagnosis as the receiver gets it.
+/// A diagnosis as the recipient gets it.
 #[derive(Debug)]
 pub(crate) struct Problem {
     pub diagnosis: Diagnosis,
     pub severity: AlertSeverity,
-    /// The last lines of the job, if they explain the trouble.
+    /// The last lines of the job, if they show the cause.
     pub output: Option<String>,
     /// When the store was found to have lost a success, if that is all the trouble.
     pub(super) restore_noticed: Option<StoreTime>,
@@ -55,6 +93,14 @@ impl Problem {
         }
     }
 
+    pub(super) fn kind(&self) -> Trouble {
+        self.diagnosis.kind
+    }
+
+    pub(super) fn is_critical(&self) -> bool {
+        self.severity == AlertSeverity::Critical
+    }
+
     pub(super) fn planned(diagnosis: Diagnosis) -> Self {
         Self {
             severity: AlertSeverity::Info,
@@ -63,12 +109,12 @@ impl Problem {
     }
 }
 
-impl Notice {
+impl Notification {
     /// What stands in place of a diagnosis for [`Self::Restarted`]. Scripts match it.
     pub(crate) const RESTARTED: &str = "RESTARTED";
 
     /// Returns the diagnosis that this begins or ends, unless it is maintenance.
-    pub(super) fn turning_point(&self) -> Option<String> {
+    pub(super) fn begins_or_ends(&self) -> Option<String> {
         match self {
             Self::Trouble(problem) if problem.severity > AlertSeverity::Info => {
                 Some(problem.diagnosis.kind.to_string())
@@ -98,41 +144,45 @@ impl Notice {
 pub(crate) struct KeyUpdate {
     pub key: Key,
     /// Empty if there is only something to record.
-    pub notices: Vec<Notice>,
-    /// What the receiver will know afterwards.
+    pub notifications: Vec<Notification>,
+    /// What the recipient will know afterwards.
     pub entry: LedgerEntry,
     /// What to record before the delivery. A command that fails may have passed on a part of its
     /// message, such as the beginning of an incident that would then never be resolved.
     pub entry_meanwhile: Option<LedgerEntry>,
     /// The last missed due time, if this update deals with it.
     pub last_miss: Option<StoreTime>,
-    /// The due time of the last restart that this update tells of.
+    /// The due time of the last restart that this update sends.
     pub last_restart: Option<HostTime>,
-    /// Whether the job's records lack the state of its block, as after `block` or `unblock` by an
-    /// earlier version.
+    /// Whether the job's records lack the state of its block: see `legacy.rs`.
     pub has_unnoted_block: bool,
 }
 
 impl KeyUpdate {
-    /// Returns whether the job's records show that no other host has told the receiver of the
+    /// Suspicions and restarts are recorded as sent in the job's records, and not in the ledger.
+    pub(super) fn is_recorded_with_job(&self) -> bool {
+        self.has_suspicion() || self.last_restart.is_some()
+    }
+
+    /// Returns whether the job's records show that no other host has sent the
     /// suspicion or the restart in this update.
-    pub(crate) fn is_still_news(&self, state: &ScheduleState, receiver: &Key) -> bool {
+    pub(super) fn is_still_unsent(&self, state: &ScheduleState, recipient: &Key) -> bool {
         let suspicion = state.advice().suspicion();
-        let is_untold_restart = |due| {
+        let is_unsent_restart = |due| {
             let mut restarts = state.job.restarts().into_iter();
-            restarts.any(|restart| restart.due == due && restart.is_news_to(receiver))
+            restarts.any(|restart| restart.due == due && restart.is_news_to(recipient))
         };
-        (!self.tells_of_suspicion() || suspicion.is_some_and(|it| it.is_news_to(receiver)))
-            && self.last_restart.is_none_or(is_untold_restart)
+        (!self.has_suspicion() || suspicion.is_some_and(|it| it.is_news_to(recipient)))
+            && self.last_restart.is_none_or(is_unsent_restart)
     }
 
-    pub(super) fn tells_of_recovery(&self) -> bool {
-        let mut notices = self.notices.iter();
-        notices.any(|notice| matches!(notice, Notice::Recovered { .. }))
+    pub(super) fn has_recovery(&self) -> bool {
+        let mut notifications = self.notifications.iter();
+        notifications.any(|notification| matches!(notification, Notification::Recovered { .. }))
     }
 
-    pub(crate) fn tells_of_suspicion(&self) -> bool {
-        let mut notices = self.notices.iter();
-        notices.any(|notice| matches!(notice, Notice::Suspected { .. }))
+    pub(super) fn has_suspicion(&self) -> bool {
+        let mut notifications = self.notifications.iter();
+        notifications.any(|notification| matches!(notification, Notification::Suspected { .. }))
     }
 }

@@ -1,0 +1,169 @@
+//! The order in which a plan's deliveries and writes happen, and what follows if one of them fails.
+//!
+//! A batch is recorded only after its delivery. So a host that dies or fails in between causes a second
+//! message at worst, and never the loss of one. A failed delivery ends the round, and the next round
+//! plans anew from what is true then.
+
+use std::collections::BTreeSet;
+
+use anyhow::Error;
+
+use super::memory::HostMemory;
+use super::notification::{KeyUpdate, Maintenance, Report, StoreDown, StoreUp};
+use super::round::{Changes, Plan, Round, StoredLedger};
+use crate::lock::rules::Rows;
+use crate::lock::{Key, Now};
+use crate::records::Ledger;
+use crate::schedule;
+use crate::system::moment::HostTime;
+
+/// How many pages one call writes. etcd limits a transaction to 128 operations.
+const PAGES_PER_CALL: usize = 32;
+
+/// What the command, or a simulation, does on behalf of a plan.
+pub(crate) trait Effects {
+    /// Splits the updates into at least one message. The first has `reserved` other items.
+    fn batches<'a>(&self, updates: &'a [KeyUpdate], _reserved: usize) -> Vec<&'a [KeyUpdate]> {
+        vec![updates]
+    }
+    /// A report without notifications makes no message.
+    fn deliver(&mut self, report: &Report<'_>) -> Result<(), Error>;
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error>;
+    /// Returns whether the file could be written.
+    fn save_memory(&mut self, memory: &HostMemory) -> bool;
+    fn set_outage_mark(&mut self, since: Option<HostTime>);
+    fn unlock(&mut self) {}
+    fn warn_of_repetition(&mut self, _write_error: &Error) {}
+}
+
+impl Round {
+    /// Delivers a plan, and writes what was delivered. If the error is the store's, the caller passes
+    /// it to [`Self::plan`].
+    pub(crate) fn carry_out(&mut self, plan: &Plan, io: &mut impl Effects) -> Result<(), Error> {
+        match plan {
+            Plan::Retry | Plan::Silence => Ok(()),
+            Plan::StoreDown(down) => self.send_store_down(down, io),
+            Plan::Changes(changes) => self.send_changes(changes, io),
+        }
+    }
+
+    fn send_store_down(&mut self, down: &StoreDown, io: &mut impl Effects) -> Result<(), Error> {
+        io.deliver(&Report::StoreDown(down))?;
+        self.memory.is_outage_planned = matches!(down.maintenance, Some(Maintenance::Until(_)));
+        // With a mark but without its memory, the host would stay silent when the maintenance ends.
+        if io.save_memory(&self.memory) || !self.memory.is_outage_planned {
+            io.set_outage_mark(Some(down.since));
+        }
+        Ok(())
+    }
+
+    fn send_changes(&mut self, changes: &Changes, io: &mut impl Effects) -> Result<(), Error> {
+        let mut stored = changes.stored.clone();
+        // A store that is read-only or full still answers, so only a write can end an outage.
+        if self.is_outage_pending() {
+            let slot = stored.ledger.ensure_first_page();
+            self.write_pages(&stored.ledger, BTreeSet::from([slot]), io)?;
+        }
+        if changes.is_up_to_date {
+            // Each host sends its own `store-up`, and the hosts need not wait for each other.
+            io.unlock();
+        }
+        // If the store fails between two batches, the recipient still gets the rest.
+        let mut is_recording = true;
+        for batch in io.batches(&changes.updates, self.down_since.is_some().into()) {
+            if is_recording {
+                let attempts = batch
+                    .iter()
+                    .filter_map(|it| Some((&it.key, it.entry_meanwhile.as_ref()?)));
+                let slots = stored.ledger.update(attempts);
+                let written = self.write_pages(&stored.ledger, slots, io);
+                // After a failed write the message is still worth delivering, unless it has `store-up`.
+                if self.down_since.is_some() {
+                    written?;
+                }
+            }
+            let has_sent = self.deliver(batch, io)?;
+            if is_recording
+                && !changes.is_up_to_date
+                && let Err(error) = self.record(batch, &mut stored, io)
+            {
+                is_recording = false;
+                if has_sent {
+                    io.warn_of_repetition(&error);
+                }
+            }
+        }
+        if is_recording {
+            self.memory.last_report = Some(changes.read_at);
+        }
+        Ok(())
+    }
+
+    /// Returns whether there was anything to send.
+    fn deliver(&mut self, batch: &[KeyUpdate], io: &mut impl Effects) -> Result<bool, Error> {
+        let outage = self.memory.outage.iter();
+        let store_up = self.down_since.map(|down_since| StoreUp {
+            down_since,
+            jobs: outage.clone().flat_map(|it| it.jobs()).collect(),
+            unscheduled: outage.flat_map(|it| it.unscheduled()).collect(),
+        });
+        io.deliver(&Report::Changes(store_up, batch))?;
+        let has_ended_outage = self.down_since.take().is_some();
+        if has_ended_outage {
+            io.set_outage_mark(None);
+            self.memory.is_outage_planned = false;
+        }
+        Ok(has_ended_outage || batch.iter().any(|it| !it.notifications.is_empty()))
+    }
+
+    /// Records a delivered batch in the ledger, the host's memory and the records of its jobs.
+    fn record(
+        &mut self,
+        batch: &[KeyUpdate],
+        stored: &mut StoredLedger,
+        io: &mut impl Effects,
+    ) -> Result<(), Error> {
+        let mut slots = std::mem::take(&mut stored.outdated);
+        slots.extend(
+            stored
+                .ledger
+                .update(batch.iter().map(|it| (&it.key, &it.entry))),
+        );
+        self.write_pages(&stored.ledger, slots, io)?;
+        for update in batch {
+            let (key, to) = (&update.key, &self.recipient);
+            self.memory.incidents.note_sent(update);
+            if update.has_suspicion() {
+                io.amend(key, &|rows, now| {
+                    schedule::note_suspicion_told(rows, to, now)
+                })?;
+            }
+            if let Some(last) = update.last_restart {
+                io.amend(key, &|rows, now| {
+                    schedule::note_restarts_told(rows, to, last, now)
+                })?;
+            }
+            if update.has_unnoted_block {
+                io.amend(key, &schedule::note_block)?;
+            }
+            // This takes the miss off the list of `status`.
+            if let Some(last) = update.last_miss {
+                io.amend(key, &|rows, now| schedule::note_told(rows, last, now))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn write_pages(
+        &self,
+        ledger: &Ledger,
+        slots: BTreeSet<u16>,
+        io: &mut impl Effects,
+    ) -> Result<(), Error> {
+        let key = &self.recipient;
+        for slots in Vec::from_iter(slots).chunks(PAGES_PER_CALL) {
+            io.amend(key, &|rows, now| ledger.write(key, slots, rows, now))?;
+        }
+        Ok(())
+    }
+}

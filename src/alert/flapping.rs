@@ -1,0 +1,53 @@
+//! Keeps trouble that comes and goes in one incident.
+//!
+//! A first failure and a first recovery are sent at once. If trouble returns within [`MEMORY`], that
+//! is sent too, and the job is *flapping*: the incident now stays open, with its daily reminder, until
+//! the job has been *stable* for three times its longest pause between troubles, 3 to 12 hours.
+
+use std::time::Duration;
+
+use crate::health::{Facts, Trouble};
+use crate::output::text::rough;
+use crate::records::LedgerEntry;
+use crate::system::moment::StoreTime;
+
+/// How long an incident is remembered once the job is stable. Trouble that is rarer causes at most
+/// four messages a day, even if each one has a beginning and an end.
+pub(super) const MEMORY: Duration = Duration::from_secs(12 * 3600);
+
+pub(super) const STABLE_MIN: Duration = Duration::from_secs(3 * 3600);
+const PAUSES: u32 = 3;
+
+/// Notes trouble at a moment. Trouble that ends a stable time makes the job flapping.
+pub(super) fn note_trouble(entry: &mut LedgerEntry, facts: Facts<'_>, at: StoreTime) {
+    if let Some(stable_since) = entry.stable_since() {
+        let needed = at.since(stable_since).saturating_mul(PAUSES);
+        entry.note_flap(needed.clamp(STABLE_MIN, MEMORY), facts.schedule.is_some());
+    }
+}
+
+pub(super) fn is_flapping(entry: &LedgerEntry) -> bool {
+    !entry.stability_needed().is_zero()
+}
+
+pub(super) fn stable_for(entry: &LedgerEntry, now: StoreTime) -> Duration {
+    now.since(entry.stable_since().unwrap_or(now))
+}
+
+/// Always true of a job that is not flapping.
+pub(super) fn is_stable(entry: &LedgerEntry, now: StoreTime) -> bool {
+    stable_for(entry, now) >= entry.stability_needed()
+}
+
+/// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any diagnosis
+/// has been sent twice, those that the recipient knows are no change for [`MEMORY`].
+pub(super) fn alternates(entry: &LedgerEntry, kind: Trouble, now: StoreTime) -> bool {
+    entry.has_repeated_a_kind()
+        && entry.has_sent(kind.name())
+        && now.since(entry.sent_at()) < MEMORY
+}
+
+pub(super) fn describe(entry: &LedgerEntry) -> String {
+    let needed = rough(entry.stability_needed());
+    format!("the trouble comes and goes, so it counts as over after {needed} without any")
+}

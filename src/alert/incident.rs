@@ -1,0 +1,231 @@
+//! The incident of one key, as a state machine: see [`Incident::advance`].
+
+use std::time::Duration;
+
+use super::condition::KeyCondition;
+use super::flapping::{self, MEMORY, STABLE_MIN};
+use super::inhibit::maintenance;
+use super::legacy;
+use super::memory::Causes;
+use super::notification::{Notification, Problem};
+use super::sent::Sent;
+use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Trouble};
+use crate::records::{LedgerEntry, SentAs};
+use crate::system::moment::StoreTime;
+
+/// How long an incident may last before it is sent again.
+pub(super) const REMINDER: Duration = Duration::from_secs(24 * 3600);
+
+pub(super) struct Incident<'a> {
+    pub facts: Facts<'a>,
+    pub causes: Causes<'a>,
+    pub now: StoreTime,
+    /// What the recipient knows once the `notifications` are delivered.
+    pub entry: LedgerEntry,
+    pub notifications: Vec<Notification>,
+}
+
+impl Incident<'_> {
+    /// Compares what was last sent with what is true now. The first arm that matches decides.
+    pub(super) fn advance(&mut self, mut condition: KeyCondition, has_new_gap: bool) {
+        use KeyCondition::{FailedAndPaused, Firing, Paused, Restored, Running, Undecided, Well};
+        let (sent, facts, now) = (Sent::of(&self.entry), self.facts, self.now);
+        if let Firing(new) = &mut condition {
+            // Not after a restore: the ledger may then have an incident that has long ended.
+            legacy::keep_critical(sent, new);
+        }
+        if let Firing(new) | Restored(new) = &mut condition {
+            flapping::note_trouble(&mut self.entry, facts, now);
+            if flapping::is_flapping(&self.entry) {
+                new.diagnosis.headline += &format!("; {}", flapping::describe(&self.entry));
+            }
+        }
+        let entry = &self.entry;
+        let is_unconfirmed = entry.unconfirmed().is_some();
+        let stable_for = flapping::stable_for(entry, now);
+
+        #[rustfmt::skip]
+        match (sent, condition) {
+            (_, Undecided) => {}
+
+            // Trouble begins, or a delivery has failed and the recipient may believe anything.
+            (Sent::Nothing | Sent::Maintenance(_), Firing(new) | Restored(new)) => self.notify(new),
+            (_, Firing(new) | Restored(new)) if is_unconfirmed => self.notify(new),
+
+            // Trouble goes on.
+            (Sent::Warning(_) | Sent::Restore(_), Firing(new)) if new.is_critical() => self.notify(new),
+            (_, Firing(new)) if !self.is_other_kind(&new) => self.remind_if_due(new),
+            (_, Firing(new)) if Some(new.severity) > sent.severity() => self.notify(new),
+            (_, Firing(new)) if flapping::alternates(entry, new.kind(), now) => self.remind_if_due(new),
+            (_, Firing(new)) => self.notify(new),
+
+            // A restore is sent once, whichever diagnoses it causes.
+            (Sent::Restore(_), Restored(new)) => self.remind_if_due(new),
+            (_, Restored(new)) if legacy::may_have_sent_restore(entry, &new) => self.remind_if_due(new),
+            (_, Restored(new)) => self.notify(new),
+
+            // Maintenance hides no failure. It gets no reminders, and does not count as flapping.
+            (_, FailedAndPaused(_)) if sent.is_critical() => {}
+            (_, FailedAndPaused(new)) => self.send(Notification::Trouble, new),
+            (Sent::Nothing, Paused(new)) => self.announce(new),
+            (Sent::Maintenance(Some(Trouble::Blocked)), Paused(new))
+                if new.kind() != Trouble::Blocked && self.is_next_run_far_off() => self.announce(new),
+            (Sent::Maintenance(_), Paused(_)) => {}
+            (_, Paused(new)) if new.kind() == Trouble::Blocked && self.is_other_kind(&new) => self.announce(new),
+            (_, Paused(_)) => {}
+
+            // Trouble is over, or may be.
+            (_, Running | Well) if legacy::would_contradict_recovery(sent, facts) => {}
+            (_, Running) if facts.success().is_none_or(|run| run.at < entry.sent_at()) => {}
+            (Sent::Nothing, Running | Well) => self.send_unconfirmed_incident(),
+            // A run in progress has no result yet. But if `alert` and the job always start together,
+            // no round sees anything else, and the incident needs an end. A new gap proves a success.
+            (_, Running) if !has_new_gap && stable_for < STABLE_MIN => self.keep_open(),
+            (Sent::Maintenance(_), Running | Well) => self.recover(),
+            (_, Running | Well) if flapping::is_stable(entry, now) || self.is_closed() => self.recover(),
+            (_, Running | Well) => self.keep_open(),
+        };
+    }
+
+    /// LATE never counts as another kind, because a job in trouble is late during each retry.
+    fn is_other_kind(&self, new: &Problem) -> bool {
+        let sent = Sent::of(&self.entry);
+        sent.kind() != Some(new.kind())
+            && new.kind().policy().alerting != Alerting::IfOverdue
+            && !legacy::would_contradict_change(sent, self.facts)
+    }
+
+    /// Returns whether an idle job is next due in more than a day.
+    fn is_next_run_far_off(&self) -> bool {
+        let next_due = self.facts.schedule.map(|it| it.job.next_due(self.now));
+        next_due.is_some_and(|due| due.since(self.now) > REMINDER) && !self.facts.is_held()
+    }
+
+    /// Returns whether a person has ended the trouble, with `dblock retire` or `dblock resolve`.
+    fn is_closed(&self) -> bool {
+        let (facts, past) = (self.facts, self.facts.past);
+        let is_unknown = facts.rows.is_empty() && past.last.is_none() && past.success.is_none();
+        let has_lost_schedule =
+            facts.schedule.is_none() && (self.entry.had_schedule() || is_unknown);
+        has_lost_schedule || past.is_retired() || facts.resolution().is_some()
+    }
+
+    fn notify(&mut self, problem: Problem) {
+        if self.entry.has_sent(problem.kind().name()) {
+            self.entry.note_repeated_kind();
+        }
+        self.send(Notification::Trouble, problem);
+    }
+
+    fn remind_if_due(&mut self, problem: Problem) {
+        if self.now.since(self.entry.sent_at()) >= REMINDER {
+            self.send(Notification::Reminder, problem);
+        }
+    }
+
+    /// Sends maintenance. The ledger records maintenance even if the notification warns of a restore,
+    /// so that no host announces the block again.
+    fn announce(&mut self, problem: Problem) {
+        self.record(&problem);
+        let problem = maintenance::with_restore(problem, self.causes.restore, self.facts);
+        self.notifications.push(Notification::Trouble(problem));
+    }
+
+    fn send(&mut self, notification: fn(Problem) -> Notification, problem: Problem) {
+        self.record(&problem);
+        self.notifications.push(notification(problem));
+    }
+
+    /// The counterpart of [`Sent::of`].
+    fn record(&mut self, problem: &Problem) {
+        let kind = problem.kind();
+        let is_maintenance = problem.severity == AlertSeverity::Info;
+        let is_warning = problem.diagnosis.is_warning && kind.policy().may_be_warning;
+        let sent_as = match problem.restore_noticed {
+            Some(noticed) => SentAs::Restore(noticed),
+            None if is_maintenance || is_warning => SentAs::Downgraded,
+            None => SentAs::Usual,
+        };
+        let shared_kind = legacy::shared_kind(kind, self.facts);
+        self.entry.open(shared_kind.name(), self.now);
+        self.entry
+            .note_sent(kind.name(), sent_as, self.facts.schedule.is_some());
+        if !is_maintenance {
+            self.entry.note_kind(kind.name());
+        }
+    }
+
+    /// The job is well, but not yet for long enough. A flapping one still gets its reminders.
+    fn keep_open(&mut self) {
+        let stable_since = self.entry.note_stable(self.now);
+        let (kind, is_warning) = match Sent::of(&self.entry) {
+            Sent::Firing(Some(kind)) => (kind, false),
+            Sent::Warning(Some(kind)) | Sent::Restore(Some(kind)) => (kind, true),
+            _ => return,
+        };
+        if flapping::is_flapping(&self.entry) {
+            let (since, flaps) = (
+                self.facts.time(stable_since),
+                flapping::describe(&self.entry),
+            );
+            let headline = format!("it has been well since {since}, but {flaps}");
+            self.remind_if_due(Problem::new(
+                self.see_status(kind, &headline).warning_if(is_warning),
+            ));
+        }
+    }
+
+    fn recover(&mut self) {
+        self.entry.note_stable(self.now);
+        if let Some(from) = self.entry.last_sent().map(|(name, _)| name.to_owned()) {
+            self.send_recovery(from);
+        }
+    }
+
+    /// Sends the beginning, as a warning, and the end of an incident that was over before its
+    /// beginning could be delivered. Without such an incident, nothing is sent.
+    fn send_unconfirmed_incident(&mut self) {
+        let Some(kind) = self.entry.unconfirmed().and_then(Trouble::named) else {
+            return self.entry.set_unconfirmed(None);
+        };
+        let headline = "that is over, but the message about it may not have arrived";
+        self.notifications.push(Notification::Trouble(Problem {
+            severity: AlertSeverity::Warning,
+            ..Problem::new(self.see_status(kind, headline))
+        }));
+        self.entry.restart_stable_time(self.now);
+        self.send_recovery(kind.to_string());
+    }
+
+    fn send_recovery(&mut self, from: String) {
+        if !matches!(Sent::of(&self.entry), Sent::Maintenance(_)) {
+            // The ledger lacks the kind if version 0.2.1 has sent the beginning.
+            self.entry.note_kind(&from);
+        }
+        self.entry.close();
+        let sent_at = self.entry.sent_at();
+        let resolution = self.facts.resolution().filter(|(at, _)| *at >= sent_at);
+        self.notifications.push(Notification::Recovered {
+            from,
+            success: self.facts.success().filter(|run| run.at >= sent_at),
+            resolution: resolution.map(|(_, by_whom)| by_whom),
+        });
+    }
+
+    fn see_status(&self, kind: Trouble, headline: &str) -> Diagnosis {
+        let command = self.facts.suggester.on_key("status", self.facts.key);
+        Diagnosis::of_command(kind, headline, &command)
+    }
+
+    /// Forgets an incident that has ended, so that the next trouble does not count as flapping.
+    pub(super) fn forget_if_finished(&mut self) {
+        let entry = &self.entry;
+        let is_long_ago = |stable_since| self.now.since(stable_since) >= MEMORY;
+        let is_finished = entry.kinds_sent() == 0
+            || entry.stable_since().is_none_or(is_long_ago)
+            || self.is_closed();
+        if is_finished && entry.open_incident().is_none() && entry.unconfirmed().is_none() {
+            self.entry.forget_details();
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Maintenance is a block that has an end. A job that is overdue only because of maintenance is
+//! information and no alarm, during the block and until the job is next due.
+
+use super::restore::Restore;
+use crate::alert::notification::Problem;
+use crate::health::{Diagnosis, Facts, Symptom, Trouble};
+use crate::lock::Holder;
+use crate::output::sentences::{at_host, end_of, note};
+
+/// Returns the diagnosis in other words, if a block with an end is all that is wrong.
+pub(in crate::alert) fn diagnosis(kind: Trouble, facts: Facts<'_>) -> Option<Diagnosis> {
+    if kind == Trouble::Blocked {
+        let block = facts.oldest_row(Holder::is_maintenance)?;
+        let who = &block.claimant;
+        let end = end_of(block, facts.now);
+        let headline = format!("paused by {} until {end}{}", at_host(who), note(who));
+        let step = "nothing, unless the job has to run before that";
+        let unblock = facts.suggester.on_key("unblock", facts.key);
+        return Some(Diagnosis::new(kind, &headline, step).followed_by("if so", unblock));
+    }
+    if kind.policy().symptom != Symptom::NoRun {
+        return None;
+    }
+    let schedule = facts.schedule?;
+    let end = schedule.excusing_maintenance()?;
+    let headline = format!(
+        "it was due during a block that ended at {}",
+        facts.time(end)
+    );
+    let due_again = facts.time(schedule.job.next_due(end));
+    let step = format!("nothing, if its run at {due_again} is soon enough");
+    Some(Diagnosis::new(kind, &headline, &step))
+}
+
+/// Turns the announcement into a warning, if a restore has also lost a success of the job.
+pub(in crate::alert) fn with_restore(
+    paused: Problem,
+    restore: Option<Restore<'_>>,
+    facts: Facts<'_>,
+) -> Problem {
+    let Some(restore) = restore.filter(|it| it.inhibits(Trouble::NotTried, facts)) else {
+        return paused;
+    };
+    let mut problem = Problem::new(restore.diagnosis(paused.kind(), facts));
+    problem.diagnosis.headline += &format!("; {}", paused.diagnosis.headline);
+    problem
+}

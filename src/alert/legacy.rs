@@ -1,0 +1,58 @@
+//! The rules that exist only because hosts of earlier versions may share the recipient's ledger.
+//!
+//! Version 0.2.1 sends a recovery whenever it sees no diagnosis, and trouble whenever the diagnosis
+//! differs from the recorded name. So a rule may stay silent where 0.2.1 notifies, but must not record
+//! what 0.2.1 would correct: the hosts would take turns at sending trouble and recovery.
+
+use super::notification::Problem;
+use super::sent::Sent;
+use crate::health::{AlertSeverity, Facts, Trouble};
+use crate::records::LedgerEntry;
+
+/// Version 0.2.1 calls every run STUCK that takes much longer than usual, and would contradict a
+/// recovery during such a run.
+pub(super) fn is_called_stuck(facts: Facts<'_>) -> bool {
+    facts.slow_run().is_some()
+}
+
+/// Returns the diagnosis that version 0.2.1 has to find in the ledger.
+pub(super) fn shared_kind(kind: Trouble, facts: Facts<'_>) -> Trouble {
+    if is_called_stuck(facts) {
+        Trouble::Stuck
+    } else {
+        kind
+    }
+}
+
+/// Once STUCK was sent about a slow run, version 0.2.1 would take back any other diagnosis.
+pub(super) fn would_contradict_change(sent: Sent, facts: Facts<'_>) -> bool {
+    sent.kind() == Some(Trouble::Stuck) && is_called_stuck(facts)
+}
+
+/// Before 0.2.3, a lease loss that is recorded late counts as the latest run. Such a host would answer
+/// a recovery with FAILING again.
+pub(super) fn would_contradict_recovery(sent: Sent, facts: Facts<'_>) -> bool {
+    sent.kind() == Some(Trouble::Failing) && facts.past.earlier_view.has_failed
+}
+
+/// A critical incident never becomes a warning, because version 0.2.2 would raise it again each time.
+pub(super) fn keep_critical(sent: Sent, problem: &mut Problem) {
+    if problem.diagnosis.is_warning && sent.is_critical() {
+        problem.diagnosis.is_warning = false;
+        problem.severity = AlertSeverity::Critical;
+    }
+}
+
+/// Version 0.2.2 drops the mark of a restore from the ledger. So any notification since the restore
+/// was noticed counts as the warning about it, except one about a block.
+pub(super) fn may_have_sent_restore(entry: &LedgerEntry, problem: &Problem) -> bool {
+    Some(entry.sent_at()) >= problem.restore_noticed
+        && Sent::of(entry).kind() != Some(Trouble::Blocked)
+}
+
+/// The `block` and `unblock` of earlier versions leave no trace in the job's records.
+pub(super) fn has_unnoted_block(facts: Facts<'_>) -> bool {
+    facts
+        .schedule
+        .is_some_and(|it| it.has_unnoted_block(facts.rows))
+}

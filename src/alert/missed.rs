@@ -1,0 +1,131 @@
+//! Notifies of a *gap*: due times without a success, once a success has followed them. A gap opens no
+//! incident, so MISSED has neither a reminder nor a recovery.
+
+use super::flapping;
+use super::incident::{Incident, REMINDER};
+use super::memory::Causes;
+use super::notification::{Notification, Problem};
+use super::sent::Sent;
+use crate::health::{Diagnosis, Trouble, describe_misses};
+use crate::records::journal::Missed;
+use crate::schedule::MissKind;
+use crate::system::moment::StoreTime;
+
+/// The last gap, which stands for all that were not yet sent.
+pub(super) struct NewGap {
+    missed: Missed,
+    kind: MissKind,
+    /// The due time whose success has ended the gap.
+    ended: StoreTime,
+    /// Whether the job was flapping before this gap.
+    was_flapping: bool,
+}
+
+impl NewGap {
+    /// Finds the gap, and counts lost due times as trouble for `flapping.rs`: a job that fails between
+    /// two rounds leaves nothing else.
+    pub(super) fn observe(incident: &mut Incident<'_>) -> Option<Self> {
+        let (facts, entry) = (incident.facts, &mut incident.entry);
+        let Some((schedule, missed)) = facts.schedule.and_then(|it| Some((it, it.missed()?)))
+        else {
+            entry.set_sent_misses(None);
+            return None;
+        };
+        let (last_sent, _) = entry.sent_misses().unwrap_or_default();
+        if missed.last == last_sent {
+            return None;
+        }
+        let ended = schedule.job.next_due(missed.last).min(schedule.job.since());
+        let kind = match facts.resolution() {
+            Some((resolved_at, _)) if resolved_at >= ended => MissKind::Harmless,
+            _ => schedule.kind_of_gaps_after(last_sent),
+        };
+        let was_flapping = flapping::is_flapping(entry);
+        if kind == MissKind::Lost && entry.stable_since().is_some_and(|since| since < ended) {
+            flapping::note_trouble(entry, facts, missed.first);
+            entry.restart_stable_time(ended);
+        }
+        Some(Self {
+            missed,
+            kind,
+            ended,
+            was_flapping,
+        })
+    }
+
+    /// Sends the gap, or leaves it for a later round. Returns its last due time if it is dealt with.
+    pub(super) fn notify(&self, incident: &mut Incident<'_>) -> Option<StoreTime> {
+        let is_open = incident.entry.open_incident().is_some();
+        // A gap can always join another notification about its key.
+        let is_alone = incident.notifications.is_empty();
+        let mut diagnosis = self.describe(incident);
+        match self.kind {
+            MissKind::Harmless => {}
+            MissKind::Planned if is_alone && is_open => return None,
+            MissKind::Planned => {
+                diagnosis.headline += ", while it was blocked";
+                incident
+                    .notifications
+                    .push(Notification::Missed(Problem::planned(diagnosis)));
+            }
+            MissKind::Lost if is_alone && !self.is_worth_a_message(incident) => return None,
+            MissKind::Lost => {
+                diagnosis = self.with_cause(diagnosis, incident);
+                incident.entry.note_kind(Trouble::Missed.name());
+                if !is_open {
+                    incident.entry.set_sent_at(incident.now);
+                    incident.entry.note_stable(self.ended);
+                    if !flapping::is_stable(&incident.entry, incident.now) {
+                        diagnosis.headline += "; while that goes on, it is summed up once a day";
+                    }
+                }
+                incident
+                    .notifications
+                    .push(Notification::Missed(Problem::new(diagnosis)));
+            }
+        }
+        incident
+            .entry
+            .set_sent_misses(Some((self.missed.last, self.missed.total)));
+        Some(self.missed.last)
+    }
+
+    /// Returns whether lost due times get a message of their own.
+    fn is_worth_a_message(&self, Incident { entry, now, .. }: &Incident<'_>) -> bool {
+        match Sent::of(entry) {
+            // The recipient knows that the job does not succeed.
+            sent if sent.is_critical() => false,
+            _ if !entry.has_sent(Trouble::Missed.name()) => true,
+            Sent::Nothing => {
+                // A recipient that knows of nothing but one gap has to learn that more have followed.
+                let is_second_gap = !self.was_flapping && entry.kinds_sent() == 1;
+                is_second_gap
+                    || flapping::is_stable(entry, *now)
+                    || now.since(entry.sent_at()) >= REMINDER
+            }
+            _ => false,
+        }
+    }
+
+    fn with_cause(&self, mut diagnosis: Diagnosis, incident: &Incident<'_>) -> Diagnosis {
+        let (Causes { outage, restore }, facts) = (incident.causes, incident.facts);
+        if let Some(restated) = restore.and_then(|it| it.diagnosis_of_gap(self.missed, facts)) {
+            return restated;
+        }
+        if let Some(outage) = outage.filter(|it| it.has_caused_gap(facts.key, self.missed)) {
+            diagnosis.headline += &format!("; {}", outage.describe(facts.now));
+        }
+        diagnosis
+    }
+
+    fn describe(&self, incident: &Incident<'_>) -> Diagnosis {
+        let (_, total_sent) = incident.entry.sent_misses().unwrap_or_default();
+        let unsent = self.missed.total.saturating_sub(total_sent);
+        let in_earlier_gaps = unsent.saturating_sub(self.missed.count);
+        let mut diagnosis = describe_misses(self.missed, incident.facts);
+        if in_earlier_gaps > 0 {
+            diagnosis.headline += &format!(", and at {in_earlier_gaps} before that");
+        }
+        diagnosis
+    }
+}

@@ -1,0 +1,246 @@
+//! One start of `dblock alert` on one host: what to read, and the plan that follows.
+//!
+//! The recipient gets the changes of keys once for all hosts, because the ledger is shared. Each host
+//! sends `store-down` and `store-up` for itself, because only its own files can record those.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::memory::HostMemory;
+use super::notification::{KeyUpdate, Maintenance, StoreDown};
+use super::update::updates_for;
+use crate::config::ConfigError;
+use crate::health::Overview;
+use crate::lock::Key;
+use crate::lock::rules::Rows;
+use crate::records::Ledger;
+use crate::schedule::ScheduleState;
+use crate::store::StoreError;
+use crate::system::clock::Tick;
+use crate::system::moment::{HostTime, StoreTime};
+
+/// An outage that is shorter than this, such as a failover, is not reported.
+pub(crate) const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
+
+pub(crate) struct Round {
+    /// The key of the recipient's ledger.
+    pub(super) recipient: Key,
+    /// The caller saves the memory when the round ends, however it ends.
+    pub memory: HostMemory,
+    memory_at_start: HostMemory,
+    /// The host's outage mark: `store-down` was sent about an outage since then, and no `store-up` yet.
+    pub(super) down_since: Option<HostTime>,
+    /// When the store first failed during this round.
+    first_failure: Option<(Tick, HostTime)>,
+}
+
+/// A ledger as it was read from the store.
+#[derive(Clone)]
+pub(crate) struct StoredLedger {
+    pub ledger: Ledger,
+    /// The slots of the pages that a server of a quorum has missed.
+    pub(super) outdated: BTreeSet<u16>,
+    pub now: StoreTime,
+}
+
+impl StoredLedger {
+    /// `copies` has the rows of the ledger's key on each server.
+    pub(crate) fn of(copies: &[Rows], now: StoreTime) -> Self {
+        let ledger = Ledger::read(copies);
+        let outdated = ledger.outdated_in(copies);
+        Self {
+            ledger,
+            outdated,
+            now,
+        }
+    }
+}
+
+/// What the command has read.
+pub(crate) enum Reading<'a> {
+    Keys {
+        overview: &'a Overview,
+        stored: StoredLedger,
+        /// The watched keys that are in use. They matter only if the overview has a general block.
+        in_use: &'a [Key],
+    },
+    /// A read, the lock, or a write that had to succeed, has failed at that moment.
+    StoreError(&'a StoreError, Tick),
+    BrokenSettings {
+        error: &'a ConfigError,
+        /// Whether a person has typed the command, and sees the error anyway.
+        is_terminal: bool,
+    },
+}
+
+/// What to send, and what to write once that is delivered. [`Round::carry_out`] does both.
+pub(crate) enum Plan {
+    /// The outage may yet turn out to be short: pause, and read again.
+    Retry,
+    /// The store cannot be used, and nothing is sent about that.
+    Silence,
+    StoreDown(StoreDown),
+    /// The store answers. A host with an outage mark adds `store-up` to the first message.
+    Changes(Changes),
+}
+
+pub(crate) struct Changes {
+    pub updates: Vec<KeyUpdate>,
+    /// Whether the ledger needs no change, on any server.
+    pub(super) is_up_to_date: bool,
+    pub(super) read_at: StoreTime,
+    pub(super) stored: StoredLedger,
+}
+
+impl Round {
+    /// Begins a round with the contents of the host's two files.
+    pub(crate) fn new(recipient: Key, memory: HostMemory, down_since: Option<HostTime>) -> Self {
+        Self {
+            recipient,
+            memory_at_start: memory.clone(),
+            memory,
+            down_since,
+            first_failure: None,
+        }
+    }
+
+    /// Returns the keys to read even if they look well, and how far back to look for failed runs.
+    pub(crate) fn keys_to_read(&self, stored: &StoredLedger) -> (Vec<Key>, Duration) {
+        let known = stored.ledger.entries().into_keys();
+        let keys = known.chain(self.memory.incidents.forgotten_keys());
+        (keys.collect(), self.memory.unreported_time(stored.now))
+    }
+
+    /// Returns the keys whose runs have to be read in full after an outage. An overview stops at a key's
+    /// last success, which may follow a run that the outage has stopped.
+    ///
+    /// An incomplete overview counts as an outage, because keys in trouble would seem to have recovered.
+    pub(crate) fn runs_to_read(&self, overview: &Overview) -> Result<Option<Vec<Key>>, StoreError> {
+        if let Some(unread) = &overview.unread {
+            return Err(StoreError::Unavailable(format!("cannot read {unread}")));
+        }
+        let keys = overview.pasts.keys();
+        let unscheduled = keys.filter(|key| overview.schedule_of(key).is_none());
+        Ok(self.down_since.map(|_| unscheduled.cloned().collect()))
+    }
+
+    /// Decides all that a round sends. `now` is this host's time; keys are judged by the store's.
+    pub(crate) fn plan(&mut self, reading: Reading<'_>, now: HostTime) -> Plan {
+        match reading {
+            Reading::Keys {
+                overview,
+                stored,
+                in_use,
+            } => {
+                let (known, read_at) = (stored.ledger.entries(), stored.now);
+                // A job without a schedule is not in the overview while it is well.
+                let are_all_blocked = in_use.iter().all(|key| overview.is_blocked(key));
+                self.memory.maintenance_end =
+                    overview.end_of_general_block().filter(|_| are_all_blocked);
+                self.memory
+                    .observe(overview, &known, self.down_since, read_at);
+                let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
+                Plan::Changes(Changes {
+                    is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),
+                    updates,
+                    read_at,
+                    stored,
+                })
+            }
+            Reading::StoreError(error, tick) => self.plan_outage(error, tick, now),
+            Reading::BrokenSettings { error, is_terminal } => {
+                let is_usage = matches!(error, ConfigError::Usage(_));
+                if is_usage || is_terminal || self.down_since.is_some() {
+                    return Plan::Silence;
+                }
+                // A missing password file stops this host's jobs as surely as a store that is down.
+                Plan::StoreDown(StoreDown {
+                    since: now,
+                    why: error.to_string(),
+                    maintenance: None,
+                })
+            }
+        }
+    }
+
+    /// An outage is sent once, without reminders. Within maintenance of all watched jobs it is only
+    /// information, and is sent again as critical if it outlasts that maintenance.
+    fn plan_outage(&mut self, error: &StoreError, tick: Tick, now: HostTime) -> Plan {
+        let (first_tick, failed_at) = *self.first_failure.get_or_insert((tick, now));
+        if self.down_since.is_some() {
+            // If only a write has failed, the memory already has the outage as over.
+            self.memory.clone_from(&self.memory_at_start);
+        }
+        // An error such as a refused password will not pass by itself, and is sent at once.
+        let may_pass = error.is_outage() && tick - first_tick < TOLERATED_OUTAGE;
+        let end = self.memory.maintenance_end;
+        let current_end = end.filter(|end| now < *end);
+        let has_outlasted = self.memory.is_outage_planned && current_end.is_none();
+        let (since, maintenance) = match self.down_since {
+            None if may_pass => return Plan::Retry,
+            None => (failed_at, current_end.map(Maintenance::Until)),
+            Some(since) if has_outlasted => (since, end.map(Maintenance::Ended)),
+            Some(_) => return Plan::Silence,
+        };
+        let why = error.to_string();
+        Plan::StoreDown(StoreDown {
+            since,
+            why,
+            maintenance,
+        })
+    }
+
+    /// Returns whether an outage has begun, even one that is too short to have been sent.
+    pub(super) fn is_outage_pending(&self) -> bool {
+        self.down_since.is_some() || self.first_failure.is_some()
+    }
+
+    /// Returns whether the changes involve a write, for which a host needs the ledger's lock.
+    pub(crate) fn needs_lock(&self, changes: &Changes) -> bool {
+        !changes.is_up_to_date || self.is_outage_pending()
+    }
+
+    /// Returns whether another host has notified about one of the same keys since the plan was
+    /// made. `schedules` are fresh readings of [`Changes::keys_to_read_again`].
+    pub(crate) fn is_overtaken(
+        &self,
+        changes: &Changes,
+        current: &StoredLedger,
+        schedules: &[ScheduleState],
+    ) -> bool {
+        let ledgers = [&changes.stored, current].map(|it| it.ledger.entries());
+        changes.to_send().any(|update| {
+            let key = &update.key;
+            let [before, now] = ledgers
+                .each_ref()
+                .map(|it| it.get(key).cloned().unwrap_or_default());
+            let state = schedules.iter().find(|state| state.job.key() == key);
+            !now.has_sent_the_same_as(&before)
+                || (update.is_recorded_with_job()
+                    && !state.is_some_and(|state| update.is_still_unsent(state, &self.recipient)))
+        })
+    }
+}
+
+impl Changes {
+    /// Takes the ledger as it is under the lock. Returns `false` if the plan was made from another.
+    pub(crate) fn confirm(&mut self, current: StoredLedger) -> bool {
+        let planned_from = std::mem::replace(&mut self.stored, current);
+        planned_from.ledger == self.stored.ledger
+    }
+
+    /// Returns the updates that have a notification.
+    pub(crate) fn to_send(&self) -> impl Iterator<Item = &KeyUpdate> {
+        self.updates
+            .iter()
+            .filter(|update| !update.notifications.is_empty())
+    }
+
+    /// Returns the keys whose own records show whether another host has sent their notifications.
+    pub(crate) fn keys_to_read_again(&self) -> impl Iterator<Item = &Key> {
+        let updates = self
+            .to_send()
+            .filter(|update| update.is_recorded_with_job());
+        updates.map(|update| &update.key)
+    }
+}

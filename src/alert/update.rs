@@ -1,0 +1,114 @@
+//! Takes each key through the stages that may notify.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::condition::KeyCondition;
+use super::incident::Incident;
+use super::memory::{Causes, HostMemory};
+use super::missed::NewGap;
+use super::notification::{KeyUpdate, Notification};
+use super::{legacy, restarts};
+use crate::health::{AlertSeverity, Overview, mismatch};
+use crate::lock::Key;
+use crate::records::{Ledger, LedgerEntry};
+use crate::system::moment::StoreTime;
+
+/// Compares the keys that have a schedule or trouble, and those that the recipient knows of. Returns
+/// the updates without a notification, and then the others with the most severe first.
+pub(super) fn updates_for(
+    recipient: &Key,
+    known: &BTreeMap<Key, LedgerEntry>,
+    overview: &Overview,
+    memory: &HostMemory,
+    now: StoreTime,
+) -> Vec<KeyUpdate> {
+    let forgotten = Vec::from_iter(memory.incidents.forgotten_keys());
+    let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
+    keys.extend(
+        overview
+            .diagnoses
+            .keys()
+            .chain(known.keys())
+            .chain(&forgotten),
+    );
+    let mut updates = Vec::new();
+    for key in keys.into_iter().filter(|key| is_job(key)) {
+        let facts = overview.facts(key);
+        let before = known.get(key).cloned().unwrap_or_default();
+        let before = memory.incidents.recall(facts, before);
+        let mut update =
+            follow_incident(overview, key, &before, memory.causes(facts, &before), now);
+        restarts::add_to(&mut update, facts, recipient);
+        if let Some(suspicion) = facts.schedule.and_then(|state| state.advice().suspicion())
+            && suspicion.is_news_to(recipient)
+        {
+            let (problem, step) = mismatch::suspicion(suspicion);
+            update
+                .notifications
+                .push(Notification::Suspected { problem, step });
+        }
+        if update.entry != before || !update.notifications.is_empty() || update.has_unnoted_block {
+            updates.push(update);
+        }
+    }
+    updates.sort_by_key(|update| {
+        let gravest = update
+            .notifications
+            .iter()
+            .map(Notification::severity)
+            .max();
+        gravest.map(Reverse)
+    });
+    updates
+}
+
+/// Runs the stages whose state is in the ledger: the incident, and then the missed due times.
+pub(super) fn follow_incident(
+    overview: &Overview,
+    key: &Key,
+    before: &LedgerEntry,
+    causes: Causes<'_>,
+    now: StoreTime,
+) -> KeyUpdate {
+    let mut incident = Incident {
+        facts: overview.facts(key),
+        causes,
+        now,
+        entry: before.clone(),
+        notifications: Vec::new(),
+    };
+    incident.forget_if_finished();
+    let gap = NewGap::observe(&mut incident);
+    incident.advance(KeyCondition::of(overview, key, causes), gap.is_some());
+    let last_miss = gap.and_then(|gap| gap.notify(&mut incident));
+    incident.forget_if_finished();
+    let begun_or_ended = incident
+        .notifications
+        .iter()
+        .find_map(Notification::begins_or_ends);
+    KeyUpdate {
+        key: key.clone(),
+        entry_meanwhile: begun_or_ended.map(|diagnosis| {
+            let mut entry = before.clone();
+            entry.set_unconfirmed(Some(diagnosis));
+            entry
+        }),
+        entry: incident.entry.tidied(),
+        last_miss,
+        last_restart: None,
+        has_unnoted_block: legacy::has_unnoted_block(incident.facts),
+        notifications: incident.notifications,
+    }
+}
+
+/// Returns the severity with which a key's trouble would be sent to a new recipient, by a host that
+/// remembers no outage and no restore. Missed due times and restarts are past, and have none.
+pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverity> {
+    is_job(key).then(|| KeyCondition::of(overview, key, Causes::default()).severity())?
+}
+
+/// The lease of a host that has died during a delivery is no job in trouble.
+fn is_job(key: &Key) -> bool {
+    !Ledger::is_key(key)
+}
