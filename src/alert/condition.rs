@@ -105,7 +105,7 @@ impl KeyCondition {
 fn is_being_handed_over(facts: Facts<'_>) -> bool {
     let was_interrupted = facts
         .schedule
-        .is_some_and(|state| state.job.was_interrupted());
+        .is_some_and(|state| state.job.has_recorded_interruption());
     was_interrupted
         && !facts.waiters.is_empty()
         && facts.obstacle().is_none()

@@ -13,7 +13,7 @@ use super::notification::{KeyUpdate, Maintenance, Report, StoreDown, StoreUp};
 use super::round::{Changes, Plan, Round, StoredLedger};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
-use crate::records::Ledger;
+use crate::records::{self, Ledger};
 use crate::schedule;
 use crate::system::moment::HostTime;
 
@@ -135,12 +135,12 @@ impl Round {
             self.memory.incidents.note_sent(update);
             if update.has_suspicion() {
                 io.amend(key, &|rows, now| {
-                    schedule::note_suspicion_told(rows, to, now)
+                    records::mark_suspicion_notified(rows, to, now)
                 })?;
             }
             if let Some(last) = update.last_restart {
                 io.amend(key, &|rows, now| {
-                    schedule::note_restarts_told(rows, to, last, now)
+                    records::mark_restarts_notified(rows, to, last, now)
                 })?;
             }
             if update.has_unnoted_block {
@@ -148,7 +148,9 @@ impl Round {
             }
             // This takes the miss off the list of `status`.
             if let Some(last) = update.last_miss {
-                io.amend(key, &|rows, now| schedule::note_told(rows, last, now))?;
+                io.amend(key, &|rows, now| {
+                    records::mark_gap_notified(rows, last, now)
+                })?;
             }
         }
         Ok(())

@@ -169,10 +169,10 @@ impl KeyUpdate {
     pub(super) fn is_still_unsent(&self, state: &ScheduleState, recipient: &Key) -> bool {
         let suspicion = state.advice().suspicion();
         let is_unsent_restart = |due| {
-            let mut restarts = state.job.restarts().into_iter();
-            restarts.any(|restart| restart.due == due && restart.is_news_to(recipient))
+            let mut restarts = state.job.records.restarts().into_iter();
+            restarts.any(|restart| restart.due == due && restart.is_unsent_to(recipient))
         };
-        (!self.has_suspicion() || suspicion.is_some_and(|it| it.is_news_to(recipient)))
+        (!self.has_suspicion() || suspicion.is_some_and(|it| it.is_unsent_to(recipient)))
             && self.last_restart.is_none_or(is_unsent_restart)
     }
 

@@ -12,9 +12,9 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) 
     let Some(schedule) = facts.schedule else {
         return;
     };
-    let mut restarts = schedule.job.restarts();
+    let mut restarts = schedule.job.records.restarts();
     restarts.retain(|restart| {
-        restart.is_news_to(recipient) && is_recent(restart.due.taken_as_store_time(), schedule)
+        restart.is_unsent_to(recipient) && is_recent(restart.due.taken_as_store_time(), schedule)
     });
     let Some(last) = restarts.last() else {
         return;

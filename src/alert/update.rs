@@ -41,7 +41,7 @@ pub(super) fn updates_for(
             follow_incident(overview, key, &before, memory.causes(facts, &before), now);
         restarts::add_to(&mut update, facts, recipient);
         if let Some(suspicion) = facts.schedule.and_then(|state| state.advice().suspicion())
-            && suspicion.is_news_to(recipient)
+            && suspicion.is_unsent_to(recipient)
         {
             let (problem, step) = mismatch::suspicion(suspicion);
             update

@@ -146,7 +146,7 @@ fn running_job<'a>(overview: &'a Overview, key: &Key) -> Option<&'a Holder> {
     overview
         .rows_of(key)
         .iter()
-        .find(|row| schedule::has_job(row))
+        .find(|row| schedule::may_have_job(row))
 }
 
 fn refuse_running(session: &Session, run: &Holder) -> Exit {

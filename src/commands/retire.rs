@@ -75,7 +75,7 @@ fn unreported_gap(session: &mut Session, key: &Key) -> Result<Option<Missed>, Er
     Ok(schedules
         .first()
         .and_then(ScheduleState::missed)
-        .filter(|gap| !gap.told))
+        .filter(|gap| !gap.is_notified))
 }
 
 fn advise_of_run_in_progress(session: &mut Session, key: &Key) {

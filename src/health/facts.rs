@@ -30,18 +30,21 @@ pub(crate) struct Facts<'a> {
 impl<'a> Facts<'a> {
     /// Returns how long the job usually takes.
     pub(crate) fn usual(&self) -> Option<Duration> {
-        self.past.usual.or_else(|| self.schedule?.job.took())
+        self.past
+            .usual
+            .or_else(|| self.schedule?.job.records.last_duration())
     }
 
     /// Returns the oldest run in progress, if it has taken much longer than usual in the eyes of
     /// earlier versions. Version 0.2.1 calls any such run STUCK.
     pub(crate) fn slow_run(&self) -> Option<&Holder> {
         let usual = self.past.earlier_view.usual;
-        self.run_beyond(usual.or_else(|| self.schedule?.job.took()))
+        self.run_beyond(usual.or_else(|| self.schedule?.job.records.last_duration()))
     }
 
     /// Returns a slow run that nothing explains: no recent success of about its length, no runs that
-    /// were merely stopped early, and no `--timeout` of its own.
+    /// were merely stopped early, and no `--timeout` of its own. `has_timely_run`, which keeps a job from
+    /// being overdue, is stricter: see [`is_usual`].
     pub(crate) fn stuck_run(&self) -> Option<&Holder> {
         let run = self.slow_run().and(self.run_beyond(self.usual()))?;
         let is_allowed = remaining_time_limit(run).is_some_and(|limit| limit.is_own);
@@ -69,7 +72,9 @@ impl<'a> Facts<'a> {
             Some(Success {
                 at,
                 host: host.to_owned(),
-                took: in_history.and_then(|run| run.took).or(schedule.job.took()),
+                took: in_history
+                    .and_then(|run| run.took)
+                    .or(schedule.job.records.last_duration()),
             })
         });
         in_schedule.or_else(|| in_history.cloned())
@@ -134,7 +139,7 @@ impl<'a> Facts<'a> {
         }
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
-            schedule.job.was_ever_settled() && schedule.job.since() >= failed_at
+            schedule.job.records.was_ever_settled() && schedule.job.since() >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
     }
@@ -157,7 +162,7 @@ impl<'a> Facts<'a> {
             let (by, why) = (at_host(&entry.claimant), entry.why_resolved()?);
             return Some((entry.end_time()?, format!("by {by}: {why}")));
         }
-        let Resolution { at, by, reason, .. } = self.schedule?.job.resolution.as_ref()?;
+        let Resolution { at, by, reason, .. } = self.schedule?.job.records.resolution.as_ref()?;
         Some((*at, format!("by {by}: {reason}")))
     }
 

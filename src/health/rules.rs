@@ -22,7 +22,7 @@ use crate::system::signals;
 /// schedule, which may no longer be wanted.
 pub(crate) const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 
-/// All that an expired lease proves. If the store was away, the host is fine and has stopped the job.
+/// All that an expired lease proves. If the store was unavailable, the host is fine and has stopped the job.
 const FELL_SILENT: &str = "which then died or could not reach the store";
 
 /// The first rule that applies gives the diagnosis, so current obstacles come before past failures.
@@ -98,8 +98,8 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// A job is overdue while a person blocks or holds its key.
 fn blocked(facts: Facts<'_>) -> Option<Diagnosis> {
-    let is_held_by_hand = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
-    let row = facts.oldest_row(|row| row.state == State::Blocked || is_held_by_hand(row))?;
+    let is_acquired = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
+    let row = facts.oldest_row(|row| row.state == State::Blocked || is_acquired(row))?;
     let late = rough(facts.schedule?.job.late()?);
     let (how, command) = if row.state == State::Blocked {
         ("blocked", facts.suggester.on_key("unblock", facts.key))
@@ -141,7 +141,7 @@ fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
 /// A mismatch has happened only once, or not at the last due times.
 fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(describe_mismatch(
-        &facts.schedule?.advice().incident()?,
+        &facts.schedule?.advice().occasional_mismatch()?,
         facts,
     ))
 }
@@ -195,7 +195,7 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
 /// Returns when a host last tried to run the job without success: it started, failed, or found
 /// the key busy.
 fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime> {
-    let has_never_succeeded = !schedule.job.was_ever_settled();
+    let has_never_succeeded = !schedule.job.records.was_ever_settled();
     let started_at = schedule.advice().last_start().map(|(_host, at)| at);
     let started_at = started_at.filter(|at| *at > schedule.job.since() || has_never_succeeded);
     let refused_at = facts
@@ -209,7 +209,7 @@ fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime>
 /// Returns the host that ran the job last, with or without success.
 fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a str> {
     let in_history = facts.last_runner().map(|who| &*who.host);
-    let (of_failure, _status) = schedule.job.failure();
+    let of_failure = schedule.job.records.last_failure().and_then(|it| it.host);
     in_history.or(of_failure).or(schedule.job.last_host())
 }
 
@@ -298,20 +298,20 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
         return None;
     }
     let schedule = facts.schedule?;
-    let failed_at = facts.time(schedule.job.failed_at()?);
-    let mut headline = if schedule.job.was_interrupted() {
+    let failure = schedule.job.records.last_failure()?;
+    let failed_at = facts.time(failure.at);
+    let mut headline = if schedule.job.has_recorded_interruption() {
         format!("the last run was interrupted at {failed_at}")
     } else {
         format!("the last run failed at {failed_at}")
     };
-    let (host, status) = schedule.job.failure();
-    if let Some(host) = host {
+    if let Some(host) = failure.host {
         headline += &format!(" on {host}");
     }
-    if let Some(status) = status {
+    if let Some(status) = failure.exit {
         headline += &format!(" (exit {status})");
     }
-    let rerun = if schedule.job.was_interrupted() {
+    let rerun = if schedule.job.has_recorded_interruption() {
         Rerun::as_before(None)
     } else {
         Rerun::after_a_fix(None)
@@ -336,11 +336,11 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(rerun.diagnosis(facts, Trouble::Late, &headline))
 }
 
-/// A job runs again, and nobody has been told of the due times that it has missed lately.
+/// A job runs again, and nobody has been notified of the due times that it has missed lately.
 fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     let missed = schedule.missed()?;
-    if missed.told {
+    if missed.is_notified {
         return None;
     }
     is_recent(missed.last, schedule).then(|| describe_misses(missed, facts))

@@ -75,7 +75,7 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
         job: &job,
         directory,
         details: &facts.past.details,
-        schedule: schedule.map(|state| (state.job.every(), state.job.given_grace())),
+        schedule: schedule.map(|state| (state.job.every(), state.job.records.grace())),
         may_start_twice,
     };
     facts.suggester.run_line(facts.key, &line)

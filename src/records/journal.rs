@@ -16,44 +16,44 @@ use crate::system::moment::{HostTime, StoreTime};
 const DUE_TIMES_MAX: usize = 6;
 
 /// The most entries in [`Journal::gaps`].
-pub(crate) const GAPS_MAX: usize = 4;
+pub(super) const GAPS_MAX: usize = 4;
 
 /// The most entries in [`DueRecord::dropped`].
-pub(crate) const DROPPED_MAX: usize = 4;
+const DROPPED_MAX: usize = 4;
 
 /// The most entries in [`CommandDifference::ids`].
 pub(crate) const COMMAND_IDS_MAX: usize = 4;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Journal {
+pub(super) struct Journal {
     /// Rises with each change, so that the newest of several copies can be chosen.
-    pub revision: u64,
+    pub(super) revision: u64,
     /// The `--grace` of the last run, in milliseconds.
     #[serde(skip_serializing_if = "is_default")]
-    pub grace: Option<u64>,
+    pub(super) grace: Option<u64>,
     /// The offset from UTC of the next due time, in seconds, if its zone has no name.
     #[serde(skip_serializing_if = "is_default")]
-    pub offset: Option<i32>,
+    pub(super) offset: Option<i32>,
     /// The due time of the last success.
     #[serde(skip_serializing_if = "is_default")]
-    pub last_due: Option<HostTime>,
+    pub(super) last_due: Option<HostTime>,
     /// The last due times, in the order of their first starts.
-    pub dues: Vec<DueRecord>,
+    pub(super) dues: Vec<DueRecord>,
     #[serde(skip_serializing_if = "is_default")]
-    pub run: Option<RunRecord>,
+    pub(super) run: Option<RunRecord>,
     #[serde(rename = "conflict", skip_serializing_if = "is_default")]
-    pub command_difference: Option<CommandDifference>,
+    pub(super) command_difference: Option<CommandDifference>,
     #[serde(skip_serializing_if = "is_default")]
-    pub clock: Option<WrongClock>,
+    pub(super) clock: Option<WrongClock>,
     /// The last gap of missed due times.
     #[serde(skip_serializing_if = "is_default")]
-    pub missed: Option<Missed>,
+    pub(super) missed: Option<Missed>,
     /// The first and the last due time of the gaps before that one.
     #[serde(skip_serializing_if = "is_default")]
-    pub gaps: Vec<(StoreTime, StoreTime)>,
+    pub(super) gaps: Vec<(StoreTime, StoreTime)>,
     #[serde(skip_serializing_if = "is_default")]
-    pub declared: Option<Declaration>,
+    pub(super) declared: Option<Declaration>,
 }
 
 /// What `dblock crontab --declare` has said about a job.
@@ -79,42 +79,132 @@ pub(crate) struct DueRecord {
     /// The host of the first start.
     pub host: String,
     /// How many milliseconds after the due time that start came.
-    pub delay: i64,
+    pub(super) delay: i64,
     /// How far that host's clock was ahead of the store's; 0 if they agreed well enough.
     #[serde(skip_serializing_if = "is_default")]
     pub skew: i64,
     /// Whether that start says nothing about a mistake of the scheduler: a person made it, or a host
     /// has a second line on purpose. Version 0.2.1 then draws no conclusion from it either.
     #[serde(skip_serializing_if = "is_default")]
-    pub manual: bool,
+    pub(super) manual: bool,
     /// The starts that found the job still to be done, counted until the queue is full.
-    pub starts: u8,
+    pub(super) starts: u8,
     /// The runs that were interrupted, apart from the last one.
     #[serde(skip_serializing_if = "is_default")]
-    pub deaths: u16,
+    pub(super) deaths: u16,
     /// Whether a run has succeeded.
     #[serde(skip_serializing_if = "is_default")]
-    pub done: bool,
+    pub(super) done: bool,
     /// The last starts that came outside the grace, and ran nothing.
     #[serde(skip_serializing_if = "is_default")]
-    pub dropped: Vec<HostTime>,
+    pub(super) dropped: Vec<HostTime>,
+}
+
+impl DueRecord {
+    /// Returns the record of a due time whose first start came at `started`.
+    pub(crate) fn new(
+        stamp: Stamp,
+        host: &str,
+        started: HostTime,
+        skew: i64,
+        manual: bool,
+    ) -> Self {
+        let (host, delay) = (host.to_owned(), started.millis_after(stamp.at));
+        Self {
+            stamp,
+            host,
+            delay,
+            skew,
+            manual,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the first start.
+    pub(crate) fn started(&self) -> HostTime {
+        self.stamp.at.plus_millis(self.delay)
+    }
+
+    /// Returns whether a run has succeeded, or a person has resolved the due time.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.done
+    }
+
+    pub(crate) fn settle(&mut self) {
+        self.done = true;
+    }
+
+    /// Returns whether a person or a second line has made the first start, which then shows no mistake.
+    pub(crate) fn is_intended(&self) -> bool {
+        self.manual
+    }
+
+    pub(crate) fn set_intended(&mut self, is_intended: bool) {
+        self.manual = is_intended;
+    }
+
+    pub(crate) fn queue_places_taken(&self) -> u8 {
+        self.starts
+    }
+
+    pub(crate) fn take_queue_place(&mut self) {
+        self.starts += 1;
+    }
+
+    /// Returns how many runs were interrupted, apart from the last run.
+    pub(crate) fn earlier_interruptions(&self) -> u16 {
+        self.deaths
+    }
+
+    pub(crate) fn set_earlier_interruptions(&mut self, count: u16) {
+        self.deaths = count;
+    }
+
+    /// Returns the last starts that do not fit `--every`: those that ran nothing, or an early run.
+    pub(crate) fn dropped(&self) -> &[HostTime] {
+        &self.dropped
+    }
+
+    pub(crate) fn add_dropped(&mut self, started: HostTime) {
+        self.dropped.push(started);
+        keep_last(&mut self.dropped, DROPPED_MAX);
+    }
+
+    pub(crate) fn remove_dropped(&mut self, started: HostTime) {
+        self.dropped.retain(|at| *at != started);
+    }
+
+    /// Lists the run's own start as dropped. Earlier versions then find that the starts do not fit
+    /// `--every`, and so report no recovery.
+    pub(crate) fn mark_as_early_run(&mut self) {
+        self.dropped = vec![self.started()];
+    }
+
+    pub(crate) fn is_early_run(&self) -> bool {
+        self.done && self.dropped == [self.started()]
+    }
+
+    /// Returns whether a start after the first has run nothing.
+    pub(crate) fn has_skipped_starts(&self) -> bool {
+        self.dropped.iter().any(|at| *at != self.started())
+    }
 }
 
 /// The last run that has begun.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct RunRecord {
-    pub due: HostTime,
+pub(super) struct RunRecord {
+    pub(super) due: HostTime,
     /// When its dblock was started.
-    pub started: HostTime,
-    pub token: u64,
+    pub(super) started: HostTime,
+    pub(super) token: u64,
     #[serde(flatten)]
-    pub job: JobIdentity,
+    pub(super) job: JobIdentity,
     #[serde(skip_serializing_if = "is_default")]
-    pub manual: bool,
+    pub(super) manual: bool,
     /// Whether it has had a result of its own. An interrupted run never has, so every version treats
     /// it like one whose host has died.
-    pub ended: bool,
+    pub(super) ended: bool,
 }
 
 /// Different commands that were started for the same due time.
@@ -142,7 +232,7 @@ pub(crate) struct WrongClock {
     /// Whether another start has agreed with the store, which shows that the host is wrong.
     pub refuted: bool,
     /// The token of the last run by a clock that was ahead.
-    pub token: u64,
+    pub(super) token: u64,
 }
 
 /// The due times that passed without a success, before a later one had one.
@@ -155,18 +245,18 @@ pub(crate) struct Missed {
     pub last: StoreTime,
     /// Their number in all gaps. It never falls, so a reader can tell what is new.
     pub total: u64,
-    /// Whether `dblock alert` has told somebody of the last gap.
-    #[serde(skip_serializing_if = "is_default")]
-    pub told: bool,
+    /// Whether `dblock alert` has notified somebody of the last gap.
+    #[serde(rename = "told", skip_serializing_if = "is_default")]
+    pub is_notified: bool,
 }
 
 impl Journal {
-    pub(crate) fn read(rows: &Rows) -> Self {
+    pub(super) fn read(rows: &Rows) -> Self {
         codec::read_beside_schedule(rows, JOURNAL_SLOT)
     }
 
     /// Writes the journal with its next revision. Does nothing if the key has no schedule.
-    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+    pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
         let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
             return;
         };

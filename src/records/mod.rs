@@ -3,20 +3,24 @@
 //!
 //! | slot | record | stored as |
 //! |---|---|---|
-//! | 65534 | [`ScheduleRow`], with its [`ScheduleNote`] | one fact to a column; the note is JSON |
-//! | 65533 | [`Journal`] | JSON across the four text columns |
+//! | 65534 | [`ScheduleRow`], with its [note](note::ScheduleNote) | one fact to a column; the note is JSON |
+//! | 65533 | [`Journal`](journal::Journal) | JSON across the four text columns |
 //! | 65532, 65531 | the [`Mark`] of `--once`, and that of `--order` | the run that set it |
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
 //! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
-//! | 1000 to 59994 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
+//! | 1000 to 59994 of a recipient's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //! | 1000 to 1999 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
+//!
+//! Rules get a job's note, journal, repeats and resolution decoded, as [`JobRecords`]. A stored field is
+//! open only if it is a plain value that needs no interpretation.
 
 mod codec;
 mod conversion;
 pub(crate) mod coverage;
 mod job_identity;
+mod job_records;
 pub(crate) mod journal;
 mod ledger;
 mod mark;
@@ -26,25 +30,29 @@ pub(crate) mod repeats;
 mod resolution;
 mod retire;
 mod run_details;
+mod runs;
 mod schedule_row;
+mod settle;
 mod stamp;
 pub(crate) mod variants;
 
 pub(crate) use conversion::Conversion;
 pub(crate) use coverage::Coverage;
 pub(crate) use job_identity::JobIdentity;
-pub(crate) use journal::Journal;
+pub(crate) use job_records::{JobRecords, mark_gap_notified};
 pub(crate) use ledger::{Ledger, LedgerEntry, SentAs};
 pub(crate) use mark::{Condition, Mark, MarkCheck, MarkKind};
-pub(crate) use note::ScheduleNote;
 pub(crate) use origins::{Origin, Origins};
 pub(crate) use repeats::Repeats;
 pub(crate) use resolution::Resolution;
 pub use retire::retire;
 pub(crate) use run_details::RunDetails;
+pub(crate) use runs::{Course, Run, RunEnd, TriedDue, mark_restarts_notified};
 pub(crate) use schedule_row::ScheduleRow;
+pub(crate) use settle::Resolved;
+pub use settle::note_end;
 pub(crate) use stamp::Stamp;
-pub(crate) use variants::Variants;
+pub(crate) use variants::{Variants, mark_suspicion_notified};
 
 #[cfg(test)]
 mod tests {

@@ -11,30 +11,34 @@ use crate::system::moment::StoreTime;
 /// The JSON in the column `note` of a schedule's row. Only the end of a run changes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ScheduleNote {
+pub(super) struct ScheduleNote {
     /// The token of the last run that has ended, or 0.
-    pub token: u64,
+    pub(super) token: u64,
     /// The latest due time that a host has tried.
-    pub due: Option<Stamp>,
+    pub(super) due: Option<Stamp>,
     /// Whether a run for that due time has succeeded.
-    pub done: bool,
+    pub(super) done: bool,
     /// How many runs for that due time have failed.
-    pub failures: u16,
+    pub(super) failures: u16,
     /// Whether a person started the last run.
-    pub attended: bool,
+    pub(super) attended: bool,
     /// The length of the last successful run, in milliseconds.
-    pub took: Option<u64>,
+    pub(super) took: Option<u64>,
     /// The end of the last unsuccessful run.
-    pub failed_at: Option<StoreTime>,
+    pub(super) failed_at: Option<StoreTime>,
     /// The host of that run, for stores without a history.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub on: Option<String>,
+    pub(super) on: Option<String>,
     /// The exit status of that run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub exit: Option<u8>,
+    pub(super) exit: Option<u8>,
 }
 
 impl ScheduleNote {
+    pub(super) fn set_failure(&mut self, at: StoreTime, host: &str, exit: Option<u8>) {
+        (self.failed_at, self.on, self.exit) = (Some(at), Some(host.to_owned()), exit);
+    }
+
     /// Returns the JSON, without the host if it would not fit into one column.
     pub(super) fn into_json(mut self) -> String {
         let whole = codec::encode(&self);

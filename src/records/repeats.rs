@@ -5,37 +5,41 @@ use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
 use super::journal::keep_last;
+use super::ledger::Ledger;
 use super::stamp::Stamp;
 use crate::lock::rules::Rows;
-use crate::lock::{Now, REPEATS_SLOT};
+use crate::lock::{Key, Now, REPEATS_SLOT};
 use crate::system::moment::HostTime;
 
 /// The most entries in [`Repeats::begun`], and in [`Repeats::restarts`].
 const ENTRIES_MAX: usize = 3;
+
+/// The most entries in [`Restart::notified`].
+const RECIPIENTS_MAX: usize = 12;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Repeats {
     /// The last runs with `--at-most-once`, each written before its job begins.
     #[serde(skip_serializing_if = "is_default")]
-    pub begun: Vec<BegunRun>,
+    pub(super) begun: Vec<BegunRun>,
     /// The token of the last run that had the lock, but never started its job.
     #[serde(skip_serializing_if = "is_default")]
-    pub unstarted: u64,
+    pub(super) unstarted: u64,
     /// The token of the last run by a person that was interrupted. The journal has it as ended, so
     /// that it uses up no try.
     #[serde(skip_serializing_if = "is_default")]
-    pub stopped: u64,
+    pub(super) stopped: u64,
     /// Whether the line of the last run had `--tries` or `--at-most-once`.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
-    pub is_limited: bool,
+    pub(super) is_limited: bool,
     /// Whether the scheduler goes by the `CRON_TZ` that it passes on, once a start has shown that. If it
     /// does, a start that would fit the host's own zone must not run the job again.
     #[serde(rename = "obeyed", skip_serializing_if = "is_default")]
-    pub is_cron_tz_obeyed: Option<bool>,
+    pub(super) is_cron_tz_obeyed: Option<bool>,
     /// In the order of their due times.
     #[serde(skip_serializing_if = "is_default")]
-    pub restarts: Vec<Restart>,
+    pub(super) restarts: Vec<Restart>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -56,17 +60,26 @@ pub(crate) struct Restart {
     /// The host of the interrupted run, and that of the next. An earlier version records neither.
     pub from: Option<String>,
     pub to: Option<String>,
-    /// Whether the user has limited the tries, and so wants to hear of it.
+    /// Whether the user has limited the tries, and so wants to be notified.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
-    pub is_limited: bool,
-    /// The checksums of the receivers that have heard of it.
+    pub(super) is_limited: bool,
+    /// The checksums of the recipients that have been notified.
     #[serde(rename = "told", skip_serializing_if = "is_default")]
-    pub told_to: Vec<u32>,
+    pub(super) notified: Vec<u32>,
+}
+
+impl Restart {
+    /// A recipient that cannot be recorded is not notified, because it would be notified again and again.
+    pub(crate) fn is_unsent_to(&self, recipient: &Key) -> bool {
+        self.is_limited
+            && self.notified.len() < RECIPIENTS_MAX
+            && !self.notified.contains(&Ledger::checksum(recipient))
+    }
 }
 
 impl Repeats {
     /// Reads the record, which counts even without a schedule.
-    pub(crate) fn read(rows: &Rows) -> Self {
+    pub(super) fn read(rows: &Rows) -> Self {
         rows.get(&REPEATS_SLOT)
             .map(codec::decode_row)
             .unwrap_or_default()
@@ -89,7 +102,7 @@ impl Repeats {
 
     /// Writes the record unless it is stored already. An empty one keeps its row, because a deletion
     /// would cost a run another commit.
-    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+    pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
         keep_last(&mut self.begun, ENTRIES_MAX);
         keep_last(&mut self.restarts, ENTRIES_MAX);
         while codec::encode(&self).chars().count() > ROW_CHARS && !self.restarts.is_empty() {

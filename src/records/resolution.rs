@@ -20,25 +20,25 @@ pub(crate) struct Resolution {
     pub reason: String,
     pub at: StoreTime,
     /// The moment from which the next due time counts. The row can only have the time of its writing.
-    pub since: Option<StoreTime>,
+    pub(super) since: Option<StoreTime>,
     /// The job's interval in milliseconds, while the row has a shorter one to make up for that.
-    pub interval: Option<u64>,
+    pub(super) interval: Option<u64>,
     /// The host of the last success, and its end.
-    pub success: Option<(String, StoreTime)>,
+    pub(super) success: Option<(String, StoreTime)>,
     /// The due time of that success.
-    pub last_due: Option<HostTime>,
+    pub(super) last_due: Option<HostTime>,
 }
 
 impl Resolution {
     /// Returns the resolution of a job that has had no success since.
-    pub(crate) fn read(schedule: &ScheduleRow, rows: &Rows) -> Option<Self> {
+    pub(super) fn read(schedule: &ScheduleRow, rows: &Rows) -> Option<Self> {
         schedule
             .is_resolved()
             .then(|| codec::read_beside_schedule(rows, RESOLUTION_SLOT))
     }
 
     /// Writes the record, with as much of its texts as fits.
-    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+    pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
         while codec::encode(&self).chars().count() > ROW_CHARS {
             if self.reason.pop().or_else(|| self.by.pop()).is_none() {
                 self.success = None;

@@ -19,7 +19,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Entry, Grant, Key, Now, Owner, Row, SCHEDULE_SLOT, Token};
 use crate::system::moment::StoreTime;
 
-const RESOLVED: &str = "(resolved)";
+pub(super) const RESOLVED: &str = "(resolved)";
 
 /// A copy of a schedule's row. It wraps the whole row, so that a change leaves all other columns
 /// as they were, including the owner id.
@@ -47,7 +47,7 @@ impl ScheduleRow {
     }
 
     /// Returns the row as `dblock resolve` leaves it.
-    pub(crate) fn resolved(self, now: Now) -> Self {
+    pub(super) fn resolved(self, now: Now) -> Self {
         Self::blank(self.key(), self.token(), now).succeeding(Some(self), RESOLVED)
     }
 
@@ -140,11 +140,11 @@ impl ScheduleRow {
         self.0.grant.owner.predates_grace().then_some(host)
     }
 
-    pub(crate) fn note(&self) -> ScheduleNote {
+    pub(super) fn note(&self) -> ScheduleNote {
         codec::decode(self.0.claimant.note.as_deref().unwrap_or_default())
     }
 
-    pub(crate) fn set_note(&mut self, note: ScheduleNote) {
+    pub(super) fn set_note(&mut self, note: ScheduleNote) {
         self.0.claimant.note = Some(note.into_json());
     }
 }

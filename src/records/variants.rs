@@ -5,16 +5,17 @@ use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
 use super::job_identity::JobIdentity;
+use super::ledger::Ledger;
 use crate::lock::rules::Rows;
-use crate::lock::{Now, VARIANTS_SLOT};
+use crate::lock::{Key, Now, VARIANTS_SLOT};
 use crate::system::moment::HostTime;
 
 /// The most entries in [`Variants::by_id`] and in [`Variants::by_text`].
 pub(crate) const BY_ID_MAX: usize = 8;
 pub(crate) const BY_TEXT_MAX: usize = 3;
 
-/// The most entries in [`Suspicion::told_to`].
-pub(crate) const RECEIVERS_MAX: usize = 8;
+/// The most entries in [`Suspicion::notified`].
+const RECIPIENTS_MAX: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
@@ -58,10 +59,29 @@ pub(crate) struct Suspicion {
     pub last: HostTime,
     /// The start that has printed it, if one has.
     pub printed: Option<HostTime>,
-    /// Checksums of the receivers that `dblock alert` has told. Their ledgers cannot hold this,
+    /// Checksums of the recipients that `dblock alert` has notified. Their ledgers cannot hold this,
     /// because version 0.2.1 would remove it.
-    #[serde(skip_serializing_if = "is_default")]
-    pub told_to: Vec<u32>,
+    #[serde(rename = "told_to", skip_serializing_if = "is_default")]
+    pub notified: Vec<u32>,
+}
+
+impl Suspicion {
+    /// A recipient that cannot be recorded is not notified, because it would be notified again and again.
+    pub(crate) fn is_unsent_to(&self, recipient: &Key) -> bool {
+        !self.notified.contains(&Ledger::checksum(recipient))
+            && self.notified.len() < RECIPIENTS_MAX
+    }
+}
+
+/// Records that a recipient has been notified of a key's suspicion.
+pub(crate) fn mark_suspicion_notified(rows: &mut Rows, recipient: &Key, now: Now) {
+    let mut variants = Variants::read(rows);
+    if let Some(suspicion) = &mut variants.suspicion
+        && suspicion.is_unsent_to(recipient)
+    {
+        suspicion.notified.push(Ledger::checksum(recipient));
+        variants.write(rows, now);
+    }
 }
 
 impl Variants {
@@ -86,11 +106,10 @@ impl Variants {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::Key;
     use crate::records::ScheduleRow;
 
     #[test]
-    fn the_largest_record_keeps_who_has_been_told() {
+    fn the_largest_record_keeps_who_has_been_notified() {
         let job = || JobIdentity {
             id: u32::MAX,
             command: "\"".repeat(57),
@@ -112,13 +131,13 @@ mod tests {
                 first: time,
                 last: time,
                 printed: Some(time),
-                told_to: vec![u32::MAX; RECEIVERS_MAX],
+                notified: vec![u32::MAX; RECIPIENTS_MAX],
             }),
         };
         let mut rows = Rows::new();
         ScheduleRow::before_any_run(&Key::from_store("k".into()), Now::default()).write(&mut rows);
         largest.write(&mut rows, Now::default());
         let suspicion = Variants::read(&rows).suspicion.expect("a suspicion");
-        assert_eq!(suspicion.told_to.len(), RECEIVERS_MAX);
+        assert_eq!(suspicion.notified.len(), RECIPIENTS_MAX);
     }
 }

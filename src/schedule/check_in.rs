@@ -1,14 +1,17 @@
 //! What a start of a scheduled job records: the decision first, and then what the advice makes of it.
-//! Most starts of a fleet bring no news, and so write nothing.
+//! Most starts of a fleet show nothing new, and so write nothing.
 
 use super::advice::Observer;
 use super::decision::decide::{CheckIn, Decision, Stage, decide};
+use super::decision::due::Due;
+use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::decision::skip_reason::SkipReason;
 use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Now, State};
-use crate::records::{ScheduleNote, ScheduleRow};
+use crate::lock::{Holder, Now, State, Token};
+use crate::records::repeats::BegunRun;
+use crate::records::{JobRecords, Run, RunEnd, ScheduleRow};
 
 impl CheckIn {
     /// Records the start, and returns the schedule state with the answer.
@@ -18,7 +21,7 @@ impl CheckIn {
         let mut row =
             stored_row.unwrap_or_else(|| last_success::first_row(&self.key, &self.due, now));
         let mut state = ScheduleState::from_records(&row, rows, now);
-        let stored_journal = state.job.journal.clone();
+        let stored = state.job.records.clone();
 
         let holders = rules::holders(rows, now);
         let decision = decide(&state.job, self, &holders);
@@ -30,21 +33,17 @@ impl CheckIn {
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
         if is_unknown_job && !is_done {
             row.clone().write(rows);
-            state.job.journal.set_grace_and_offset(&answer.due);
+            state.job.records.follow_line_of(&answer.due);
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.due) {
             row.set_times(answer.due.period(), answer.due.cron_expression());
             row.clone().write(rows);
         }
-        if let Some(note) = state.note_of_abandoned_run(self.stage, &answer) {
-            row.set_note(note);
-            row.write(rows);
+        if let Some(records) = state.records_after_abandoned_run(self.stage, &answer) {
+            records.write_schedule(row, rows);
         }
-        state.job.repeats.clone().write(rows, now);
         state.coverage.clone().write(rows, now);
         state.evidence.clone().write(rows, now);
-        if state.job.journal != stored_journal {
-            state.job.journal.clone().write(rows, now);
-        }
+        state.job.records.write_changes(&stored, rows, now);
         state.answer = Some(Box::new(answer));
         state
     }
@@ -54,10 +53,14 @@ impl ScheduleState {
     /// Notes a start in this copy of the records, which the caller stores.
     fn record(&mut self, stage: Stage, decision: Decision, holders: Vec<Holder>) -> CheckedIn {
         let due = &decision.due;
-        self.job.journal.clock.clone_from(&decision.wrong_clock);
+        self.job
+            .records
+            .set_wrong_clock(decision.wrong_clock.clone());
         if stage == Stage::Arriving {
-            let record = self.job.journal.record_or_add(due);
-            record.starts += u8::from(decision.takes_queue_place);
+            let record = self.job.records.record_or_add(due);
+            if decision.takes_queue_place {
+                record.take_queue_place();
+            }
             self.job.note_zone(due);
         }
 
@@ -90,24 +93,66 @@ impl ScheduleState {
         }
     }
 
-    /// Returns the note for a dead run that `--at-most-once` keeps this start from taking over. The
+    /// Returns the records with the end of a dead run that `--at-most-once` keeps this start from taking over. The
     /// start has replaced its lease, which in a store without a history was the only trace of it.
-    fn note_of_abandoned_run(&self, stage: Stage, answer: &CheckedIn) -> Option<ScheduleNote> {
+    fn records_after_abandoned_run(&self, stage: Stage, answer: &CheckedIn) -> Option<JobRecords> {
         let (Stage::Granted(_), Some(SkipReason::AlreadyStarted { .. })) =
             (stage, &answer.skip_reason)
         else {
             return None;
         };
-        let run = self.job.interrupted_run(&answer.due)?;
-        let is_news = run.token > self.job.note.token;
-        is_news.then(|| self.job.note_after_death(run, &answer.due))
+        let run = self.job.run_to_take_over(&answer.due)?;
+        (run.token > self.job.records.last_ended()).then(|| {
+            let mut job = self.job.clone();
+            job.open_due_time(&answer.due);
+            job.records.finish_dead_run(&run, job.now);
+            job.records
+        })
+    }
+}
+
+impl ScheduledJob {
+    /// Records that a start begins its run, and gives the start the host that it takes over from.
+    pub(super) fn begin_run(&mut self, due: &mut Due, token: Token) {
+        let (is_manual, limits_starts) = (due.trigger.is_manual(), due.policy.limits_starts());
+        if let Some(run) = self.run_to_take_over(due) {
+            self.records
+                .add_restart(&run, due.host(), is_manual, limits_starts);
+            due.admission.restart_of = Some(run.job.host);
+        }
+        if !is_manual {
+            self.records.set_limits_starts(limits_starts);
+        }
+        if due.policy.at_most_once {
+            self.records.add_only_run(BegunRun {
+                stamp: due.stamp(),
+                start: due.identity.id,
+                host: due.host().to_owned(),
+            });
+        }
+        if self.records.has_begun(due, token) {
+            return;
+        }
+        // This start has the lock, so a run without a result was interrupted.
+        let interruptions = self.runs_without_result(due);
+        let record = self.records.record_or_add(due);
+        record.set_earlier_interruptions(interruptions);
+        let run = Run {
+            due: record.stamp.at,
+            started: due.started,
+            token,
+            job: due.identity.job.clone(),
+            is_manual,
+            had_job: true,
+            end: RunEnd::Unrecorded,
+        };
+        self.records.begin_run(run, due.admission.skew > 0);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::Token;
     use crate::schedule::Trigger;
     use crate::schedule::fixtures::{TestKey, at, hourly};
 
@@ -117,7 +162,7 @@ mod tests {
         let decision = key.arrive(&hourly(60));
         assert_eq!(decision.skip_reason, None);
         assert_eq!(decision.mismatch(), None);
-        assert!(key.state(60).job.is_new());
+        assert!(key.state(60).job.records.is_new());
     }
 
     #[test]
@@ -157,7 +202,8 @@ mod tests {
     fn a_grant_begins_a_run_only_if_the_job_is_still_to_be_done() {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
-        let last_token = |key: &TestKey| key.state(120).job.journal.run.map(|run| run.token);
+        let last_token =
+            |key: &TestKey| key.state(120).job.records.last_run().map(|run| run.token.0);
         key.check_in(&hourly(60), Stage::Granted(Token(8)), 61);
         assert_eq!(last_token(&key), Some(1));
         key.check_in(&hourly(120), Stage::Granted(Token(9)), 120);

@@ -1,13 +1,12 @@
-//! What the end of a run records in the schedule's note and in the journal.
+//! What the end of a run records.
 
 use super::decision::due::Due;
+use super::decision::job::ScheduledJob;
 use super::decision::last_success;
-use super::decision::start::Course;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{End, Entry, Grant, Now, Released};
-use crate::records::journal::Missed;
-use crate::records::{Journal, ScheduleRow};
+use crate::lock::{End, Ending, Entry, Grant, Now, Released};
+use crate::records::{Course, JobRecords, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
 /// later run, undoes nothing.
@@ -20,13 +19,13 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     }
     let mut row = ScheduleRow::after_run(rows, entry, now);
     row.set_times(due.period(), due.cron_expression());
-    row.set_note(state.job.note_after(entry, due));
-    row.write(rows);
     let (coverage, gap) = state.coverage_after(entry, due, stored.token());
-    state.journal_after(entry, due, gap).write(rows, now);
+    state.job.finish_run(entry, due);
+    if let Some(gap) = gap {
+        state.job.records.add_gap(gap);
+    }
+    state.job.records.write(row, rows, now);
     coverage.write(rows, now);
-    state.job.note_course(due, entry.grant.token);
-    state.job.repeats.write(rows, now);
 }
 
 /// Records the end of a run that has no due time. A success makes up for the last due time, but
@@ -35,10 +34,17 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     let is_unscheduled_success = entry.succeeded() && entry.every.is_none();
     // The missed due times have to be counted from the success that this one replaces.
     if is_unscheduled_success && let Some(before) = ScheduleState::of(rows, now) {
-        let journal = before.journal_after_unscheduled_success(entry);
-        if journal != before.job.journal {
-            journal.write(rows, now);
-        }
+        let began = before.job.now - entry.held;
+        let due = Due::starting_at(before.job.every(), began.taken_as_host_time());
+        JobRecords::update(rows, now, |records| {
+            if let Some(gap) = before.missed_before(&due) {
+                records.add_gap(gap);
+            }
+            // `note_end` settles only a due time with a run that has ended, and this run may have died.
+            if records.run_for(&due).is_some() {
+                records.record_or_add(&due).settle();
+            }
+        });
         // A long job may share its lock with a short one that is scheduled.
         let mut coverage = before.coverage.clone();
         coverage.long_run = before.long_run_after(entry);
@@ -64,40 +70,56 @@ pub(crate) fn release(
     released
 }
 
-impl ScheduleState {
-    fn journal_after(&self, entry: &Entry, due: &Due, gap: Option<Missed>) -> Journal {
-        let mut journal = self.job.journal.clone();
-        if let Some(run) = &mut journal.run
-            && run.token == entry.grant.token.0
-        {
-            // A person may stop their own runs as often as they like.
-            run.ended = due.course != Course::Interrupted || due.trigger.is_manual();
-        }
-        if entry.succeeded() {
-            journal.record_or_add(due).done = true;
-            journal.last_due = Some(due.at);
-        }
-        if let Some(gap) = gap {
-            journal.add_gap(gap);
-        }
-        journal.set_grace_and_offset(due);
-        journal
+impl ScheduledJob {
+    /// Returns whether the end of this run or of a later one is recorded, so that the entry adds nothing.
+    fn is_stale(&self, entry: &Entry, due: &Due) -> bool {
+        let Some(tried) = self.tried(due) else {
+            return false;
+        };
+        // A success counts however late it is reported, if its due time is still open.
+        let settles_due_time = entry.succeeded() && !tried.is_settled && tried.stamp == due.stamp();
+        entry.grant.token <= self.records.last_ended() && !settles_due_time
     }
 
-    fn journal_after_unscheduled_success(&self, entry: &Entry) -> Journal {
-        let began = self.job.now - entry.held;
-        let due = Due::starting_at(self.job.every(), began.taken_as_host_time());
-        let mut journal = self.job.journal.clone();
-        if let Some(gap) = self.missed_before(&due) {
-            journal.add_gap(gap);
+    /// Makes a start's due time the one for which the next end of a run counts.
+    pub(super) fn open_due_time(&mut self, due: &Due) {
+        // Each run after a success begins a new interval.
+        if self
+            .tried(due)
+            .is_none_or(|tried| tried.is_settled && due.is_interval())
+        {
+            self.records.try_due(due.stamp());
         }
-        // A run that took its host down is not in the note, so only the journal can show that its
-        // due time has been made up for.
-        if journal.run_for(&due).is_some() {
-            journal.record_or_add(&due).done = true;
-        }
-        journal
     }
+
+    fn finish_run(&mut self, entry: &Entry, due: &Due) {
+        self.open_due_time(due);
+        let (records, is_manual) = (&mut self.records, due.trigger.is_manual());
+        records.finish_run(
+            entry,
+            due.at,
+            due.identity.id,
+            is_manual,
+            due.course,
+            self.now,
+        );
+        if entry.succeeded() {
+            records.record_or_add(due).settle();
+        } else if uses_up_a_try(entry, due) {
+            records.use_up_try();
+        }
+        records.follow_line_of(due);
+    }
+}
+
+/// Returns whether a failed run counts against the tries of its due time. Only the job's own result
+/// does, which includes running out of time. A person may try as often as they like.
+fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
+    let is_fault_of_job = matches!(
+        entry.ending,
+        Ending::Exited | Ending::Signaled | Ending::Timeout
+    );
+    is_fault_of_job && due.course == Course::Finished && !due.trigger.is_manual()
 }
 
 #[cfg(test)]
@@ -106,8 +128,16 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::lock::Ending;
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now};
+
+    fn failures(key: &TestKey) -> u16 {
+        key.state(61)
+            .job
+            .records
+            .last_tried_due()
+            .expect("a due time")
+            .failures
+    }
 
     fn is_open(key: &TestKey, minute: u32) -> bool {
         let state = key.state(minute);
@@ -121,7 +151,7 @@ mod tests {
         for _ in 0..2 {
             key.check_out(&lease(1, 1), 3, &hourly(60), 61);
         }
-        assert_eq!(key.state(61).job.note.failures, 1);
+        assert_eq!(failures(&key), 1);
         key.check_out(&lease(2, 1), 0, &hourly(120), 121);
         let before = key.rows.clone();
         key.check_out(&lease(1, 1), 3, &hourly(60), 122);
@@ -143,7 +173,9 @@ mod tests {
             run.claimant.host = host;
             let mut key = TestKey::default();
             key.check_out(&run, 3, &hourly(60), 61);
-            assert_eq!(key.state(62).job.failure(), (noted, Some(3)));
+            let records = key.state(62).job.records;
+            let failure = records.last_failure().expect("a failure");
+            assert_eq!((failure.host, failure.exit), (noted, Some(3)));
         }
     }
 
@@ -152,7 +184,7 @@ mod tests {
         let mut key = TestKey::default();
         let entry = Entry::reported_by_others(&lease(1, 0), Ending::NotStarted, None);
         note_run(&mut key.rows, &entry, &hourly(60), now(60));
-        assert_eq!(key.state(60).job.note.failures, 0);
+        assert_eq!(failures(&key), 0);
         assert!(key.state(60).job.failed_at().is_some());
     }
 

@@ -10,7 +10,7 @@ use super::decision::calendar::Calendar;
 use super::decision::due::{DAY, Due, Every, MINUTE};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
-use crate::lock::{Entry, Token};
+use crate::lock::{Entry, Token, to_millis};
 use crate::records::Coverage;
 use crate::records::coverage::ReplacedLine;
 use crate::records::journal::Missed;
@@ -78,8 +78,8 @@ impl ScheduleState {
         Some(ReplacedLine {
             alternates: self.coverage.lines.iter().any(is_back_in_time),
             every: calendar.to_string(),
-            grace: self.job.journal.grace,
-            offset: self.job.journal.offset,
+            grace: self.job.records.grace().map(to_millis),
+            offset: self.job.records.zone_offset(),
             since: self.job.now,
             next: self.job.due_at().taken_as_host_time(),
             missed: None,

@@ -7,9 +7,9 @@ use super::decision::last_success;
 use super::identity;
 use super::state::ScheduleState;
 use crate::lock::rules::Rows;
-use crate::lock::{Key, Now, to_millis};
+use crate::lock::{Key, Now};
+use crate::records::ScheduleRow;
 use crate::records::journal::Declaration;
-use crate::records::{Journal, ScheduleRow};
 
 /// A crontab on one host.
 pub(crate) struct Declarer {
@@ -53,29 +53,24 @@ pub(crate) fn declare(
 ) {
     let mut due = Due::starting_at(every.clone(), now.store_time().taken_as_host_time());
     due.policy.grace = grace;
-    let stored = ScheduleState::of(rows, now);
-    let stored = stored.as_ref();
-    let mut journal = stored.map_or_else(Journal::default, |state| state.job.journal.clone());
-    let mut declaration = declarer.declaration_after(journal.declared);
+    let stored_row = ScheduleRow::read(rows);
+    let is_known = stored_row.is_some();
+    let mut row = stored_row.unwrap_or_else(|| last_success::first_row(key, &due, now));
+    let stored = ScheduleState::from_records(&row, rows, now);
+    let mut records = stored.job.records.clone();
+    let mut declaration = declarer.declaration_after(records.declaration());
 
-    let has_same_times = stored.is_some_and(|state| state.has_times_of(&due));
-    if !has_same_times {
+    if !(is_known && stored.has_times_of(&due)) {
         // The new times begin now, but a job that is overdue stays so.
-        if !stored.is_some_and(|state| state.job.is_overdue()) {
+        if !(is_known && stored.job.is_overdue()) {
             declaration.since = Some(now.store_time());
         }
-        let mut row =
-            ScheduleRow::read(rows).unwrap_or_else(|| last_success::first_row(key, &due, now));
         row.set_times(due.period(), due.cron_expression());
         row.write(rows);
-        journal.set_grace_and_offset(&due);
+        records.follow_line_of(&due);
     }
-
-    journal.grace = grace.map(to_millis);
-    journal.declared = Some(declaration);
-    if stored.is_none_or(|state| state.job.journal != journal) {
-        journal.write(rows, now);
-    }
+    records.declare(declaration, grace);
+    records.write_changes(&stored.job.records, rows, now);
 }
 
 impl ScheduleState {
@@ -91,13 +86,17 @@ impl ScheduleState {
 
     /// Returns the checksum of the crontab that declared the job last.
     pub(crate) fn declaring_crontab(&self) -> Option<u32> {
-        Some(self.job.journal.declared?.crontab)
+        Some(self.job.records.declaration()?.crontab)
     }
 
     /// Returns whether a host has declared the job, and no other is known to have declared or
     /// started it.
     pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
-        let declared_on = self.job.journal.declared.and_then(|declared| declared.host);
+        let declared_on = self
+            .job
+            .records
+            .declaration()
+            .and_then(|declared| declared.host);
         let short_name = identity::short_host(&declarer.host);
         declared_on == Some(declarer.host_checksum())
             && self
@@ -106,8 +105,8 @@ impl ScheduleState {
                 .is_none_or(|host| host == declarer.host)
             && self
                 .job
-                .journal
-                .dues
+                .records
+                .due_times()
                 .iter()
                 .all(|due| due.host == short_name)
     }

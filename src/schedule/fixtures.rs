@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use super::decision::due::{HOUR, MINUTE};
+use super::decision::job::ScheduledJob;
 use super::{CheckIn, CheckedIn, Due, Every, Mismatch, ScheduleState, Stage, Warning, note_run};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
 };
-use crate::records::{JobIdentity, Origin};
+use crate::records::{JobIdentity, Origin, ScheduleRow};
 use crate::system::moment::{Clock, Moment, StoreTime};
 
 pub(super) fn at<C: Clock>(minute: u32) -> Moment<C> {
@@ -65,6 +66,15 @@ pub(super) fn hourly(minute: u32) -> Due {
 /// Returns a start of a job with an interval of one hour.
 pub(super) fn interval(minute: u32) -> Due {
     Due::starting_at(Every::Interval(HOUR), at(minute))
+}
+
+/// Returns a job whose records are empty.
+pub(super) fn without_starts() -> ScheduledJob {
+    ScheduledJob::read(
+        &ScheduleRow::before_any_run(&key_name(), now(0)),
+        &Rows::new(),
+        now(0),
+    )
 }
 
 /// Returns the lease of a run on web-1 that has been going for some minutes.

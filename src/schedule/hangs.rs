@@ -1,6 +1,7 @@
 //! A run that hangs turns away every start on every host. One of them says so to cron, once a day.
 
 use super::decision::due::Due;
+use super::decision::progress::renewing_run;
 use super::state::ScheduleState;
 use crate::lock::Holder;
 use crate::records::coverage::HangReport;
@@ -18,7 +19,7 @@ impl ScheduleState {
     /// Returns whether another start has lately reported the run that makes this one give up. If none
     /// has, this one is recorded as doing so.
     pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        let Some(run) = holders.iter().find(|row| row.is_running()) else {
+        let Some(run) = renewing_run(holders) else {
             return false;
         };
         let recent = self

@@ -22,7 +22,7 @@ impl ScheduleState {
     /// Returns the length of the longest recent success that the records know of.
     pub(crate) fn longest_success(&self) -> Option<Duration> {
         let long_run = self.long_run().map(|run| Duration::from_millis(run.took));
-        long_run.max(self.job.took())
+        long_run.max(self.job.records.last_duration())
     }
 
     fn long_run(&self) -> Option<LongRun> {

@@ -79,9 +79,7 @@ impl ScheduleState {
             return None;
         }
         let due_again = self.job.next_due(until);
-        let is_running = self
-            .job
-            .is_under_way(due_again, self.job.now.since(due_again));
+        let is_running = self.job.has_timely_run(due_again);
         (is_running || !self.job.was_due_after(until)).then_some(until)
     }
 
@@ -164,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_job_is_excused_until_it_has_missed_a_due_time_after_the_block() {
-        let mut key = TestKey::with_successes(&[60]);
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 8), 0, &hourly(60), 68);
         block(&mut key, 70, Some(600));
         note_block(&mut key.rows, now(70));
         rules::unblock(&mut key.rows, now(200));
@@ -173,7 +172,6 @@ mod tests {
         let mut later = key.state(256);
         assert_eq!(later.excusing_maintenance(), None);
         later.job.running = Some(16 * MINUTE);
-        later.job.note.took = Some(20 * 60_000);
         assert_eq!(later.excusing_maintenance(), Some(at(200)));
     }
 

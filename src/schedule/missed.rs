@@ -7,10 +7,8 @@ use std::time::Duration;
 use super::decision::calendar::Calendar;
 use super::decision::due::{Due, Every, MINUTE};
 use super::state::ScheduleState;
-use crate::lock::rules::Rows;
-use crate::lock::{Now, to_millis};
-use crate::records::Journal;
-use crate::records::journal::{GAPS_MAX, Missed, keep_last};
+use crate::lock::to_millis;
+use crate::records::journal::Missed;
 use crate::system::moment::StoreTime;
 
 /// The most due times of a cron expression that are counted in one gap. Each takes a search.
@@ -26,58 +24,29 @@ pub(crate) enum MissKind {
     Lost,
 }
 
-/// Records that somebody has been told of the gap that ends with the due time `last`.
-pub(crate) fn note_told(rows: &mut Rows, last: StoreTime, now: Now) {
-    let mut journal = Journal::read(rows);
-    if let Some(missed) = &mut journal.missed
-        && missed.last == last
-        && !missed.told
-    {
-        missed.told = true;
-        journal.write(rows, now);
-    }
-}
-
-impl Journal {
-    /// Records a new gap. Of the one before it, only the first and the last due time are kept.
-    pub(super) fn add_gap(&mut self, mut gap: Missed) {
-        gap.total = gap.count;
-        if let Some(previous) = self.missed {
-            gap.total = gap.count.saturating_add(previous.total);
-            self.gaps.push((previous.first, previous.last));
-            keep_last(&mut self.gaps, GAPS_MAX);
-        }
-        self.missed = Some(gap);
-    }
-}
-
 impl ScheduleState {
     /// Returns the due times that were missed before a later success.
     pub(crate) fn missed(&self) -> Option<Missed> {
-        self.job.journal.missed
+        self.job.records.last_gap()
     }
 
     /// Returns the first and the last due time of each known gap, including the current one.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = (StoreTime, StoreTime)> {
-        let last = self.missed().map(|gap| (gap.first, gap.last));
-        let current = self
-            .job
-            .is_overdue()
-            .then(|| (self.job.due_at(), self.job.now));
-        self.job
-            .journal
-            .gaps
-            .iter()
-            .copied()
-            .chain(last)
-            .chain(current)
+        let job = &self.job;
+        let current = job.is_overdue().then(|| (job.due_at(), job.now));
+        job.records.gaps().chain(current)
     }
 
     /// Returns whether the records no longer have a success that ended `at`: they end before it, or
     /// have it within a gap after the due time `known`.
     pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
         let job = &self.job;
-        if job.resolution.as_ref().is_some_and(|it| it.at >= at) {
+        if job
+            .records
+            .resolution
+            .as_ref()
+            .is_some_and(|it| it.at >= at)
+        {
             return false;
         }
         // The servers of a quorum each have their own clock.
@@ -89,25 +58,23 @@ impl ScheduleState {
         }
         // The gap of one line may span the successes of another.
         let has_success_from = |first: StoreTime| {
-            let mut successes = job.journal.dues.iter().filter(|record| record.done);
+            let mut successes = job
+                .records
+                .due_times()
+                .iter()
+                .filter(|record| record.is_settled());
             successes.any(|record| (first..=at).contains(&record.stamp.at.taken_as_store_time()))
         };
-        let latest = self.missed().map(|gap| (gap.first, gap.last));
-        let mut gaps = job.journal.gaps.iter().copied().chain(latest);
+        let mut gaps = job.records.gaps();
         gaps.any(|(first, last)| last > known && first <= at && !has_success_from(first))
     }
 
-    /// Returns the gravest kind among the gaps after the due time `known`.
+    /// Returns the gravest kind among the gaps after the due time `known`. A forgotten gap counts as lost.
     pub(crate) fn kind_of_gaps_after(&self, known: StoreTime) -> MissKind {
-        let earlier = &self.job.journal.gaps;
-        let is_new = |(_first, last): &(StoreTime, StoreTime)| *last > known;
-        let may_have_forgotten_some = earlier.len() == GAPS_MAX && earlier.iter().all(is_new);
-        if may_have_forgotten_some {
-            return MissKind::Lost;
-        }
-        let latest = self.missed().map(|gap| (gap.first, gap.last));
-        let gaps = earlier.iter().copied().filter(is_new).chain(latest);
-        let kinds = gaps.map(|(first, last)| self.kind_of_gap(first, last));
+        let gaps = self.job.records.gaps_after(known).unwrap_or_default();
+        let kinds = gaps
+            .into_iter()
+            .map(|(first, last)| self.kind_of_gap(first, last));
         kinds.max().unwrap_or(MissKind::Lost)
     }
 
@@ -147,7 +114,8 @@ impl ScheduleState {
     fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
         let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
         let due = calendar.last(self.job.due_at());
-        (has_same_fields && !self.job.was_ever_settled() && due > self.job.since()).then_some(due)
+        (has_same_fields && !self.job.records.was_ever_settled() && due > self.job.since())
+            .then_some(due)
     }
 }
 
@@ -201,6 +169,7 @@ impl Missed {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::records::mark_gap_notified;
     use crate::schedule::check_out::note_unscheduled;
     use crate::schedule::fixtures::{TestKey, at, exited, interval, lease, now};
 
@@ -219,7 +188,7 @@ mod tests {
             first: at(120),
             last: at(180),
             total: 2,
-            told: false,
+            is_notified: false,
         };
         assert_eq!(
             TestKey::with_successes(&[60, 240]).state(240).missed(),
@@ -278,12 +247,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_gap_that_was_reported_is_marked_as_told() {
+    fn only_the_gap_that_was_reported_is_marked_as_notified() {
         let mut key = TestKey::with_successes(&[60, 240]);
-        let is_told = |key: &TestKey| key.state(250).missed().is_some_and(|gap| gap.told);
-        note_told(&mut key.rows, at(120), now(250));
-        assert!(!is_told(&key));
-        note_told(&mut key.rows, at(180), now(250));
-        assert!(is_told(&key));
+        let is_notified =
+            |key: &TestKey| key.state(250).missed().is_some_and(|gap| gap.is_notified);
+        mark_gap_notified(&mut key.rows, at(120), now(250));
+        assert!(!is_notified(&key));
+        mark_gap_notified(&mut key.rows, at(180), now(250));
+        assert!(is_notified(&key));
     }
 }

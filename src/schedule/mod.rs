@@ -9,8 +9,7 @@
 //!
 //! | file | records |
 //! |---|---|
-//! | `check_in.rs`, `check_out.rs` | a start, and the end of a run |
-//! | `restarts.rs` | the beginning of a run, and that it repeats an interrupted one |
+//! | `check_in.rs`, `check_out.rs` | a start and the beginning of its run; the end of a run |
 //! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
@@ -33,10 +32,10 @@ mod long_runs;
 mod maintenance;
 mod missed;
 mod resolve;
-mod restarts;
 mod state;
 
-pub(crate) use advice::{Mismatch, Remarks, Warning, note_suspicion_told};
+pub(crate) use crate::records::Course;
+pub(crate) use advice::{Mismatch, Remarks, Warning};
 pub(crate) use check_out::{note_run, note_unscheduled, release};
 pub use decision::calendar::Calendar;
 pub(crate) use decision::calendar::named_zone;
@@ -45,15 +44,14 @@ pub(crate) use decision::due::default_grace;
 pub use decision::due::{Due, Every};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;
-pub(crate) use decision::overdue::is_usual;
 pub(crate) use decision::preference::Preference;
+pub(crate) use decision::progress::{is_usual, may_have_job};
 pub use decision::skip_reason::SkipReason;
-pub(crate) use decision::start::{Course, RunPolicy, StartIdentity, Trigger};
+pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};
 pub(crate) use declaration::{Declarer, declare};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;
-pub(crate) use missed::{MISSED_MAX, MissKind, note_told};
-pub(crate) use resolve::{has_job, resolve};
-pub(crate) use restarts::note_restarts_told;
+pub(crate) use missed::{MISSED_MAX, MissKind};
+pub(crate) use resolve::resolve;
 pub(crate) use state::CheckedIn;
 pub use state::ScheduleState;

@@ -3,6 +3,7 @@
 use super::advice::{Advice, Evidence, Remarks};
 use super::decision::due::Due;
 use super::decision::job::ScheduledJob;
+use super::decision::progress::renewing_run;
 use super::decision::skip_reason::SkipReason;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Now, Row};
@@ -73,10 +74,7 @@ impl ScheduleState {
     /// Returns the state of a job whose key has these leases. A run in progress may keep the job from
     /// being overdue.
     pub(crate) fn with_holders(mut self, holders: &[Holder]) -> Self {
-        self.job.running = holders
-            .iter()
-            .find(|row| row.is_running())
-            .map(|run| run.held);
+        self.job.running = renewing_run(holders).map(|run| run.held);
         self
     }
 
@@ -99,9 +97,9 @@ impl ScheduleState {
 
     /// Orders copies of one schedule state, the most recent first.
     pub(crate) fn staleness(&self) -> impl Ord + use<> {
-        let newest = std::cmp::Reverse((self.job.note.token, self.job.journal.revision));
+        let newest = std::cmp::Reverse(self.job.records.version());
         // Among equals all hosts choose the same server, which decides who reports a mismatch.
-        (newest, self.job.schedule.ago.as_secs() / 60)
+        (newest, self.job.age().as_secs() / 60)
     }
 
     /// Returns what the records show to be wrong with the job's crontab lines or hosts.

@@ -149,7 +149,7 @@ pub trait Store: Debug + Send {
     /// Returns the schedule in each of [`logbooks`](Store::logbooks).
     fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>> {
         let states = self.logbooks(key)?.into_iter();
-        Ok(states.map(|state| state.job.schedule).collect())
+        Ok(states.map(|state| state.job.schedule()).collect())
     }
 
     /// Removes the schedule of a key, and what `--once` and `--order` remember. Returns whether

@@ -202,7 +202,7 @@ fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
         "Variants",
         ".command_difference",
         ".dropped",
-        ".manual",
+        ".is_intended",
     ];
     for (module, code) in modules.0.iter().filter(|it| it.0.starts_with(DECISION)) {
         for word in evidence {

@@ -139,7 +139,7 @@ impl Outage {
     pub(in crate::alert) fn may_recover(&self, facts: Facts<'_>) -> bool {
         if let Some(run) = facts.oldest_row(Holder::is_running) {
             let usual = facts.usual();
-            let grace = facts.schedule.and_then(|state| state.job.given_grace());
+            let grace = facts.schedule.and_then(|state| state.job.records.grace());
             let allowed = RECOVERY.max(grace.unwrap_or_default());
             return run.held < allowed || (usual.is_some() && is_usual(run.held, usual));
         }

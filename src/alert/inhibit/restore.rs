@@ -98,7 +98,7 @@ impl Restore<'_> {
             || expired.any(|run| is_new(run.grant_time()))
             || failed_run.is_some_and(|run| is_new(run.grant_time()));
         let lacks_success = kind.policy().symptom != Symptom::Other;
-        let is_settled = job.was_ever_settled() && is_new(Some(job.since()));
+        let is_settled = job.records.was_ever_settled() && is_new(Some(job.since()));
         lacks_success
             && !has_failed_since
             && !is_settled

@@ -62,26 +62,26 @@ fn waiter(key: &str) -> Waiter {
     }
 }
 
-/// Returns the judged overview of keys, each with its story: events such as `ok 5h`, the oldest
+/// Returns the judged overview of keys, each with its scenario: events such as `ok 5h`, the oldest
 /// first. Runs take 50 minutes, and a `long` one five times that. A signal ends one that is `stopped`
 /// with a failure, and one that is `restarted` with 0. A `frozen` one began before all others.
 /// `daily` and `cron` give the later ones a schedule, `unnoted`
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
-pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
+pub(crate) fn overview_of(scenarios: &[(&str, &str)]) -> Overview {
     let mut overview = Overview {
         now: HostTime::from_unix_millis(NOW),
         ..Overview::default()
     };
-    let mut stories = stories.to_vec();
-    stories.sort_unstable();
-    for (name, story) in stories {
-        add_story(&mut overview, name, story);
+    let mut scenarios = scenarios.to_vec();
+    scenarios.sort_unstable();
+    for (name, scenario) in scenarios {
+        add_scenario(&mut overview, name, scenario);
     }
     overview.judge();
     overview
 }
 
-fn add_story(overview: &mut Overview, name: &str, story: &str) {
+fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
     let key = Key::from_store(name.into());
     let mut every = None;
     let mut noted = Rows::new();
@@ -89,7 +89,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
     let mut contexts = HashMap::<_, RunContext>::new();
     let mut refused_at = None;
     let now = |day| Now { clock: day, day };
-    for (token, event) in (1..).zip(story.split(", ")) {
+    for (token, event) in (1..).zip(scenario.split(", ")) {
         let (event, age) = event.split_once(' ').unwrap_or((event, "0s"));
         let age = humantime::parse_duration(age).expect(age);
         let new = |state, left| row(name, state, age.as_secs(), left);
@@ -188,8 +188,11 @@ pub(crate) fn dated(text: &str) -> String {
     parts.collect()
 }
 
-fn diagnosis_of(story: &str) -> Option<Diagnosis> {
-    overview_of(&[("k", story)]).diagnoses.into_values().next()
+fn diagnosis_of(scenario: &str) -> Option<Diagnosis> {
+    overview_of(&[("k", scenario)])
+        .diagnoses
+        .into_values()
+        .next()
 }
 
 #[test]
@@ -274,7 +277,7 @@ fn each_trouble_has_its_word_and_its_step() {
 
 #[test]
 fn healthy_key_has_no_diagnosis() {
-    for story in [
+    for scenario in [
         "cron, ok 5h, done",
         "cron, ok 5h, blocked",
         "cron, failed 6h, ok 5h",
@@ -292,13 +295,13 @@ fn healthy_key_has_no_diagnosis() {
         "ok 5d, ok 4d, ok 3d, held 5h, own-timeout 6h",
         "cron, ok 5h, frozen 4h",
     ] {
-        assert_eq!(diagnosis_of(story), None, "{story}");
+        assert_eq!(diagnosis_of(scenario), None, "{scenario}");
     }
 }
 
 #[test]
 fn only_the_results_of_the_job_itself_are_critical() {
-    for (story, is_warning) in [
+    for (scenario, is_warning) in [
         ("stopped 2h, stopped 1h", true),
         ("failed 3h, stopped 2h, failed 1h", false),
         ("cron, ok 29h, stopped 5h", false),
@@ -310,9 +313,9 @@ fn only_the_results_of_the_job_itself_are_critical() {
         ("daily, ok 31h, held 7h", false),
     ] {
         assert_eq!(
-            diagnosis_of(story).expect(story).is_warning,
+            diagnosis_of(scenario).expect(scenario).is_warning,
             is_warning,
-            "{story}"
+            "{scenario}"
         );
     }
 }
@@ -324,8 +327,8 @@ fn an_overdue_job_has_a_diagnosis_whatever_else_is_true() {
                   silent, revoked, expired, closing, done, blocked";
     for first in events.split(", ") {
         for second in events.split(", ") {
-            let story = format!("daily, ok 9d, {first}, {second}");
-            assert!(diagnosis_of(&story).is_some(), "{story}");
+            let scenario = format!("daily, ok 9d, {first}, {second}");
+            assert!(diagnosis_of(&scenario).is_some(), "{scenario}");
         }
     }
 }

@@ -137,7 +137,11 @@ impl Acquisition {
     fn stand_by(&mut self, schedule: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let pause = backoff::standing_by(now - self.started, age, schedule.job.took());
+        let pause = backoff::standing_by(
+            now - self.started,
+            age,
+            schedule.job.records.last_duration(),
+        );
         let until = now + self.rng.jitter(pause);
         self.check_ins.poll();
         self.key.set_holders(holders);

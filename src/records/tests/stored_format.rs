@@ -12,14 +12,15 @@ use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
 use crate::records::coverage::{LongRun, Maintenance, Overrun, ReplacedLine};
 use crate::records::journal::{
-    CommandDifference, Declaration, DueRecord, Missed, RunRecord, WrongClock,
+    CommandDifference, Declaration, DueRecord, Journal, Missed, RunRecord, WrongClock,
 };
+use crate::records::note::ScheduleNote;
 use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
 use crate::records::repeats::{BegunRun, Restart};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs};
 use crate::records::{Coverage, Origin, Origins, Variants};
-use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
+use crate::records::{JobIdentity, ScheduleRow, Stamp};
 use crate::records::{Repeats, Resolution};
 use crate::schedule::{Due, Every};
 use crate::system::moment::{Clock, HostTime, Moment};
@@ -193,7 +194,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
             first: time(1799020800000),
             last: time(1799107200000),
             total: 3,
-            told: true,
+            is_notified: true,
         }),
         gaps: vec![(time(1798848000000), time(1798848000000))],
         declared: Some(Declaration {
@@ -551,7 +552,7 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
 }
 
 #[test]
-fn the_variants_have_their_due_times_and_who_has_been_told() {
+fn the_variants_have_their_due_times_and_who_has_been_notified() {
     let time = HostTime::from_unix_millis;
     let variants = Variants {
         by_id: vec![Variant {
@@ -569,7 +570,7 @@ fn the_variants_have_their_due_times_and_who_has_been_told() {
             first: time(3),
             last: time(4),
             printed: Some(time(5)),
-            told_to: vec![6],
+            notified: vec![6],
             ..Suspicion::default()
         }),
     };
@@ -619,7 +620,7 @@ fn repeats_of_a_job_that_was_started_again() {
             from: Some("web-1".into()),
             to: Some("web-2".into()),
             is_limited: true,
-            told_to: vec![42],
+            notified: vec![42],
         }],
     };
     let (schedule, record) = (row(65534, [""; 4]), row(59996, [text, "", "", ""]));

@@ -11,7 +11,7 @@ impl Observer<'_> {
     /// Looks at a start by the scheduler whose run begins.
     pub(super) fn note_preference(&mut self, due: &Due) {
         // A takeover shows nothing about who was first.
-        if self.job.journal.run_for(due).is_some() {
+        if self.job.records.run_for(due).is_some() {
             return;
         }
         let known = self.evidence.origins.absent_favourite.take();

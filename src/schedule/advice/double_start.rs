@@ -71,7 +71,7 @@ impl Observer<'_> {
                 due: run.due,
                 commands: two.digests,
                 repeated: last.is_some_and(|last| {
-                    self.job.journal.precedes(last.due, due) && !two.may_be_one_job(&run.job, &last)
+                    self.job.records.precedes(last.due, due) && !two.may_be_one_job(&run.job, &last)
                 }),
             },
         };

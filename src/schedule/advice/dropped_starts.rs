@@ -9,8 +9,8 @@ use super::evidence::Observer;
 use super::recent::{SAME_TICK, are_together};
 use super::remarks::Mismatch;
 use crate::lock::Holder;
-use crate::records::journal::{DROPPED_MAX, keep_last};
 use crate::schedule::decision::due::Due;
+use crate::schedule::decision::progress::renewing_run;
 use crate::schedule::identity::short_host;
 use crate::system::moment::HostTime;
 
@@ -34,23 +34,21 @@ impl Observer<'_> {
             return None;
         }
 
-        let record = self.job.journal.record_or_add(due);
+        let record = self.job.records.record_or_add(due);
         if due.is_interval() && due.started != record.started() {
             // This start is better evidence than an early run.
-            record.dropped = record.skipped_starts().collect();
+            record.remove_dropped(record.started());
         }
-        let dropped = &mut record.dropped;
+        let last = record.dropped().last().copied();
         // A repeated call finds its own start recorded, and gets the same answer again.
-        let is_repeated_call = dropped.last() == Some(&due.started);
-        if !is_repeated_call {
+        if last != Some(due.started) {
             // The first host of the fleet stands for all that start with it.
-            if dropped.last().is_some_and(|last| is_same_tick(due, *last)) {
+            if last.is_some_and(|last| is_same_tick(due, last)) {
                 return None;
             }
-            dropped.push(due.started);
+            record.add_dropped(due.started);
         }
-        let is_first_of_due_time = dropped.len() == 1;
-        keep_last(dropped, DROPPED_MAX);
+        let is_first_of_due_time = record.dropped().len() == 1;
 
         // One report for each due time is enough. But if all starts would be on time at another
         // offset from UTC, the scheduler meant each of them to run, so each is reported.
@@ -63,7 +61,7 @@ impl Observer<'_> {
     /// start in the interval, as far as is known, and records it.
     fn is_only_start_of_host(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair(due) else {
-            let running = holders.iter().find(|holder| holder.is_running());
+            let running = renewing_run(holders);
             let host = running
                 .map(|run| &*run.claimant.host)
                 .or(self.job.last_host());
@@ -79,7 +77,12 @@ impl Observer<'_> {
     /// Returns whether the last runs have gained half an interval on it. Hosts that each start once,
     /// less than half of it apart, cannot do that. Pods with a new name for each start can.
     fn runs_too_often(&self, due: &Due) -> bool {
-        let by_scheduler = self.job.journal.dues.iter().filter(|record| !record.manual);
+        let by_scheduler = self
+            .job
+            .records
+            .due_times()
+            .iter()
+            .filter(|record| !record.is_intended());
         let mut newest_first = by_scheduler.rev().map(|record| record.stamp.at);
         let Some(last) = newest_first.next() else {
             return false;
@@ -93,13 +96,14 @@ impl Observer<'_> {
     /// Returns how long before this start the run that serves it was started.
     fn time_since_serving_start(&self, due: &Due, holders: &[Holder]) -> Duration {
         if !due.is_interval()
-            && let Some(run) = self.job.journal.run_for(due)
+            && let Some(run) = self.job.records.run_for(due)
         {
             return due.started.since(run.started);
         }
         // Intervals count by the store's clock, and earlier versions record no starts.
-        let since_last_success_began = self.job.age() + self.job.took().unwrap_or_default();
-        let running = holders.iter().find(|holder| holder.is_running());
+        let since_last_success_began =
+            self.job.age() + self.job.records.last_duration().unwrap_or_default();
+        let running = renewing_run(holders);
         running.map_or(since_last_success_began, |run| run.held)
     }
 }
@@ -113,25 +117,27 @@ fn is_same_tick(due: &Due, earlier_start: HostTime) -> bool {
 mod tests {
     use super::*;
     use crate::lock::Token;
-    use crate::records::Journal;
+    use crate::records::JobRecords;
     use crate::schedule::Trigger;
     use crate::schedule::decision::due::HOUR;
     use crate::schedule::fixtures::{TestKey, at, hourly, now, start};
     use crate::schedule::{Every, Stage};
 
     fn dropped(key: &TestKey) -> Vec<HostTime> {
-        key.state(119).job.journal.dues[0].dropped.clone()
+        key.state(119).job.records.due_times()[0].dropped().to_vec()
     }
 
     #[test]
     fn a_start_that_takes_over_no_longer_counts_as_dropped() {
         let mut key = TestKey::default();
         key.arrive(&hourly(60));
-        let mut journal = Journal::read(&key.rows);
-        journal.dues[0].dropped = vec![at(80), at(90)];
-        journal.write(&mut key.rows, now(90));
+        JobRecords::update(&mut key.rows, now(90), |records| {
+            for minute in [80, 90] {
+                records.due_times_mut()[0].add_dropped(at(minute));
+            }
+        });
         key.check_in(&hourly(90), Stage::Granted(Token(1)), 90);
-        assert_eq!(key.state(90).job.journal.dues[0].dropped, [at(80)]);
+        assert_eq!(dropped(&key), [at(80)]);
     }
 
     #[test]

@@ -2,9 +2,6 @@
 //!
 //! A success covers only half an interval. So a weekly line with `--every 14d` runs every week, and no
 //! start is ever skipped.
-//!
-//! The verdict is stored by listing the early starts as dropped. Earlier versions then find that the
-//! starts do not fit `--every`, and so do not report a recovery from it.
 
 use std::time::Duration;
 
@@ -13,7 +10,6 @@ use super::remarks::Mismatch;
 use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::Due;
 use crate::schedule::decision::start::Trigger;
-use crate::system::moment::HostTime;
 
 /// How many runs in a row have to be early. Fewer may be hosts that take over from each other.
 const IN_A_ROW: usize = 3;
@@ -23,30 +19,31 @@ impl Observer<'_> {
         if !due.is_interval() || due.trigger == Trigger::Reboot {
             return;
         }
-        let Some(last) = self.job.journal.position(due) else {
+        let Some(last) = self.job.records.position(due) else {
             return;
         };
         let Some(first) = last.checked_sub(IN_A_ROW) else {
             return;
         };
-        let records = &mut self.job.journal.dues[first..=last];
+        let records = &mut self.job.records.due_times_mut()[first..=last];
         let soonest = due
             .period()
             .saturating_sub(due.grace().max(due.period() / 4));
         let is_early = |pair: &[DueRecord]| {
-            let is_by_scheduler = pair.iter().all(|it| !it.manual && it.skew == 0);
+            let is_by_scheduler = pair.iter().all(|it| !it.is_intended() && it.skew == 0);
             let apart = pair[1].stamp.at.since(pair[0].stamp.at);
-            is_by_scheduler && pair[0].done && pair[0].has_interval(due.period()) && apart < soonest
+            is_by_scheduler
+                && pair[0].is_settled()
+                && pair[0].has_interval(due.period())
+                && apart < soonest
         };
         // Starts that really were dropped already say that the job is started too often.
-        let has_dropped_starts = records
-            .iter()
-            .any(|it| it.skipped_starts().next().is_some());
+        let has_dropped_starts = records.iter().any(DueRecord::has_skipped_starts);
         if has_dropped_starts || !records.windows(2).all(is_early) {
             return;
         }
         for record in &mut records[IN_A_ROW - 1..] {
-            record.dropped = vec![record.started()];
+            record.mark_as_early_run();
         }
     }
 }
@@ -54,10 +51,9 @@ impl Observer<'_> {
 impl Advice<'_> {
     /// Returns the mismatch in its own words, if the latest run was found to be early.
     pub(super) fn early_runs(&self) -> Option<Mismatch> {
-        let records = &self.job.journal.dues;
+        let records = self.job.records.due_times();
         let mut last_two = records.iter().rev().take(2);
-        let is_early = |record: &DueRecord| record.done && record.dropped == [record.started()];
-        if self.job.calendar.is_some() || !last_two.any(is_early) {
+        if self.job.calendar.is_some() || !last_two.any(DueRecord::is_early_run) {
             return None;
         }
         let recent = &records[records.len().saturating_sub(IN_A_ROW)..];
@@ -69,14 +65,6 @@ impl Advice<'_> {
 }
 
 impl DueRecord {
-    /// Returns the starts that ran nothing.
-    pub(super) fn skipped_starts(&self) -> impl Iterator<Item = HostTime> {
-        self.dropped
-            .iter()
-            .copied()
-            .filter(|at| *at != self.started())
-    }
-
     /// A stamp reaches halfway to the next due time.
     fn has_interval(&self, interval: Duration) -> bool {
         self.stamp.until == self.stamp.at + interval / 2

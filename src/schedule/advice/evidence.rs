@@ -6,7 +6,7 @@ use crate::records::{Origins, Variants};
 use crate::schedule::decision::job::ScheduledJob;
 
 /// The records that only the advice reads. Three more facts are in the journal, where version 0.2.1
-/// looks for them: `Journal::command_difference`, and each due time's `dropped` and `manual`.
+/// looks for them: the difference of commands, and each due time's dropped and intended starts.
 #[derive(Clone, Debug, Default, Hash)]
 pub(in crate::schedule) struct Evidence {
     pub(super) origins: Origins,

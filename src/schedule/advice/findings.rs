@@ -15,13 +15,17 @@ impl<'a> Advice<'a> {
     }
 
     /// Returns a mismatch that was seen only once, or not at the last due times.
-    pub(crate) fn incident(&self) -> Option<Mismatch> {
+    pub(crate) fn occasional_mismatch(&self) -> Option<Mismatch> {
         self.clock_mismatch().or_else(|| self.dropped_start())
     }
 
     /// Returns whether any recorded start has agreed with the store about the time.
     pub(super) fn is_store_clock_confirmed(&self) -> bool {
-        self.job.journal.dues.iter().any(|record| record.skew == 0)
+        self.job
+            .records
+            .due_times()
+            .iter()
+            .any(|record| record.skew == 0)
     }
 
     /// Names the host with the wrong clock, unless the store may be the one that is wrong.
@@ -48,8 +52,8 @@ impl<'a> Advice<'a> {
     /// Returns the difference of the last two due times. For the latest, the other job may not have
     /// started yet.
     pub(super) fn current_difference(&self) -> Option<&'a CommandDifference> {
-        let difference = self.job.journal.command_difference.as_ref()?;
-        let mut last_two = self.job.journal.dues.iter().rev().take(2);
+        let difference = self.job.records.command_difference()?;
+        let mut last_two = self.job.records.due_times().iter().rev().take(2);
         let is_current = last_two.any(|record| record.stamp.at == difference.last);
         is_current.then_some(difference)
     }
@@ -73,7 +77,7 @@ mod tests {
             key.run(&hourly(minute), 0);
         }
         assert_eq!(key.state(190).advice().mismatch(), None);
-        assert_eq!(key.state(190).advice().incident(), None);
+        assert_eq!(key.state(190).advice().occasional_mismatch(), None);
     }
 
     #[test]
@@ -87,14 +91,14 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_clock_is_a_mismatch_for_two_periods_and_an_incident_for_a_day() {
+    fn a_wrong_clock_is_a_mismatch_for_two_periods_and_occasional_for_a_day() {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         key.check_in(&start("fast", "report", 240), Stage::Arriving, 60);
         assert!(key.state(180).advice().mismatch().is_some());
         assert_eq!(key.state(181).advice().mismatch(), None);
-        assert!(key.state(25 * 60).advice().incident().is_some());
-        assert_eq!(key.state(25 * 60 + 1).advice().incident(), None);
+        assert!(key.state(25 * 60).advice().occasional_mismatch().is_some());
+        assert_eq!(key.state(25 * 60 + 1).advice().occasional_mismatch(), None);
     }
 
     #[test]

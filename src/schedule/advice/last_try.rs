@@ -11,10 +11,10 @@ impl Observer<'_> {
     /// start may be a person's "run now". It may also be a line that asks each minute, so only the
     /// first within the grace reports, and after the grace one in each half hour.
     pub(super) fn reports_last_try(&mut self, due: &Due) -> bool {
-        let Some(record) = self.job.journal.record(due) else {
+        let Some(record) = self.job.records.record(due) else {
             return false;
         };
-        let last_run = self.job.journal.run_for(due).map(|run| run.started);
+        let last_run = self.job.records.run_for(due).map(|run| run.started);
         if are_together(last_run.unwrap_or(record.started()), due.started) {
             return false;
         }

@@ -38,4 +38,3 @@ mod watched_machines;
 pub(crate) use evidence::Advice;
 pub(super) use evidence::{Evidence, Observer};
 pub(crate) use remarks::{Mismatch, Remarks, Warning};
-pub(crate) use suspicion::note_suspicion_told;

@@ -78,11 +78,10 @@ impl Observer<'_> {
             self.note_preference(due);
         }
         // A start that was recorded as running nothing may have taken over since.
-        if !self.job.journal.has_begun(due, token)
-            && let Some(index) = self.job.journal.position(due)
+        if !self.job.records.has_begun(due, token)
+            && let Some(index) = self.job.records.position(due)
         {
-            let dropped = &mut self.job.journal.dues[index].dropped;
-            dropped.retain(|started| *started != due.started);
+            self.job.records.due_times_mut()[index].remove_dropped(due.started);
         }
         self.note_runner(due);
     }
@@ -90,7 +89,7 @@ impl Observer<'_> {
 
 fn clock_mismatch(decision: &Decision) -> Option<Mismatch> {
     match decision.clock {
-        HostClock::Wrong { skew, is_news } if is_news => Some(Mismatch::Clock {
+        HostClock::Wrong { skew, is_first } if is_first => Some(Mismatch::Clock {
             host: decision.due.host().to_owned(),
             skew,
         }),

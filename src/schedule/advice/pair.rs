@@ -1,9 +1,8 @@
 //! Compares a start with the run that serves it.
 
 use super::evidence::Observer;
-use crate::records::journal::RunRecord;
 use crate::records::origins::RunOrigin;
-use crate::records::{JobIdentity, Origin};
+use crate::records::{JobIdentity, Origin, Run};
 use crate::schedule::decision::due::{Due, HOUR};
 
 /// A start and the run for its due time.
@@ -12,7 +11,7 @@ use crate::schedule::decision::due::{Due, HOUR};
 /// can be compared, as these versions do.
 pub(super) struct Pair<'a> {
     pub due: &'a Due,
-    pub run: RunRecord,
+    pub run: Run,
     pub runner: Option<Origin>,
 }
 
@@ -62,7 +61,7 @@ impl Pair<'_> {
 impl Observer<'_> {
     /// Pairs a start with the last run, if that was for its due time.
     pub(super) fn pair<'a>(&self, due: &'a Due) -> Option<Pair<'a>> {
-        let run = self.job.journal.run_for(due)?.clone();
+        let run = self.job.records.run_for(due)?;
         let checksum = run.job.checksum();
         let runner = self
             .evidence
@@ -95,7 +94,7 @@ impl Observer<'_> {
     /// Somebody wants both runs, so the second is no sign that hosts disagree about the time.
     pub(super) fn note_second_line(&mut self, due: &Due) {
         let (Some(origin), Some(earlier)) =
-            (due.identity.origin, self.job.journal.record_before(due))
+            (due.identity.origin, self.job.records.record_before(due))
         else {
             return;
         };
@@ -109,7 +108,7 @@ impl Observer<'_> {
         let ran_here =
             [last_run, self.evidence.origins.other_line].contains(&Some((line, origin.machine)));
         if is_soon_after && ran_here {
-            self.job.journal.record_or_add(due).manual = true;
+            self.job.records.record_or_add(due).set_intended(true);
         }
     }
 }

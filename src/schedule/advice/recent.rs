@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::records::Journal;
+use crate::records::JobRecords;
 use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::{Due, distance};
 use crate::system::moment::HostTime;
@@ -20,10 +20,10 @@ pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
     minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
-impl Journal {
+impl JobRecords {
     /// Returns the record before that of a start's due time.
     pub(super) fn record_before(&self, due: &Due) -> Option<&DueRecord> {
-        self.dues[..self.position(due)?].last()
+        self.due_times()[..self.position(due)?].last()
     }
 
     /// Returns whether a due time is the one before that of a start: the last that had a start, or
@@ -35,7 +35,7 @@ impl Journal {
 
     /// Returns whether a due time is among the last three, so that one without a start is forgiven.
     pub(super) fn is_recent(&self, due_time: HostTime) -> bool {
-        let mut last_three = self.dues.iter().rev().take(3);
+        let mut last_three = self.due_times().iter().rev().take(3);
         last_three.any(|record| record.stamp.at == due_time)
     }
 }

@@ -31,9 +31,9 @@ impl Advice<'_> {
         let store_is_right = self.is_store_clock_confirmed();
         let counts = |record: &&DueRecord| {
             let has_wrong_clock = store_is_right && record.skew != 0;
-            record.done && !record.manual && !has_wrong_clock
+            record.is_settled() && !record.is_intended() && !has_wrong_clock
         };
-        self.job.journal.dues.iter().filter(counts).collect()
+        self.job.records.due_times().iter().filter(counts).collect()
     }
 }
 

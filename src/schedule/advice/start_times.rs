@@ -57,10 +57,10 @@ impl<'a> Advice<'a> {
 
     /// Returns the records of the last due times under the latest line, the oldest first.
     fn latest_records(&self, count: usize) -> Vec<&DueRecord> {
-        let Some(last) = self.job.journal.dues.last() else {
+        let Some(last) = self.job.records.due_times().last() else {
             return Vec::new();
         };
-        let mut records = Vec::from_iter(&self.job.journal.dues);
+        let mut records = Vec::from_iter(self.job.records.due_times());
         records.retain(|record| record.stamp.line == last.stamp.line);
         keep_last(&mut records, count);
         records
@@ -68,20 +68,21 @@ impl<'a> Advice<'a> {
 
     /// Returns whether the first start of a due time came from the scheduler, and after the grace.
     fn is_late(&self, record: &DueRecord) -> bool {
-        !record.manual && self.job.is_past_grace(record.stamp.at, record.started())
+        !record.is_intended() && self.job.is_past_grace(record.stamp.at, record.started())
     }
 
     /// Returns the host and the time of the last recorded start that no success has followed.
     pub(crate) fn last_start(&self) -> Option<(&'a str, StoreTime)> {
-        let records = self.job.journal.dues.iter();
-        let unserved = records.filter(|record| !record.done || !record.dropped.is_empty());
+        let records = self.job.records.due_times().iter();
+        let unserved =
+            records.filter(|record| !record.is_settled() || !record.dropped().is_empty());
         let starts = unserved.map(|record| (&*record.host, record.last_start()));
         starts.max_by_key(|(_, at)| *at)
     }
 
     /// Returns whether the last start was late, which may explain why the next has not come yet.
     pub(crate) fn was_started_late(&self) -> bool {
-        let last = self.job.journal.dues.last();
+        let last = self.job.records.due_times().last();
         last.is_some_and(|record| self.is_late(record))
     }
 
@@ -130,19 +131,19 @@ impl DueRecord {
     /// from its due time.
     fn last_start(&self) -> StoreTime {
         let first = self.started().max(self.stamp.at);
-        let last = self.dropped.last().map_or(first, |at| first.max(*at));
+        let last = self.dropped().last().map_or(first, |at| first.max(*at));
         last.corrected_for(self.skew)
     }
 
     /// Returns the first start, unless a person made it, and then the dropped ones.
     fn starts_by_scheduler(&self) -> impl Iterator<Item = HostTime> {
-        let first = (!self.manual).then(|| self.started());
-        first.into_iter().chain(self.dropped.iter().copied())
+        let first = (!self.is_intended()).then(|| self.started());
+        first.into_iter().chain(self.dropped().iter().copied())
     }
 }
 
 fn count_dropped(records: &[&DueRecord]) -> usize {
-    records.iter().map(|record| record.dropped.len()).sum()
+    records.iter().map(|record| record.dropped().len()).sum()
 }
 
 /// Returns the nearest other offset from UTC, in seconds, at which each start is punctual. Whole
@@ -177,11 +178,11 @@ mod tests {
     use crate::schedule::fixtures::{TestKey, at, hourly};
 
     #[test]
-    fn one_dropped_start_is_an_incident_and_two_are_a_mismatch() {
+    fn one_dropped_start_is_occasional_and_two_are_a_mismatch() {
         let mut key = TestKey::with_successes(&[60]);
         key.arrive(&hourly(80));
         assert_eq!(key.state(80).advice().mismatch(), None);
-        assert!(key.state(80).advice().incident().is_some());
+        assert!(key.state(80).advice().occasional_mismatch().is_some());
         key.arrive(&hourly(100));
         let expected = Mismatch::Starts {
             starts: vec![at(60), at(80), at(100)],

@@ -7,10 +7,7 @@ use std::time::Duration;
 
 use super::evidence::{Advice, Observer};
 use super::recent::LONGEST_DEPLOYMENT;
-use crate::lock::rules::Rows;
-use crate::lock::{Key, Now};
-use crate::records::Ledger;
-use crate::records::variants::{BY_ID_MAX, BY_TEXT_MAX, RECEIVERS_MAX, Suspicion, Variant};
+use crate::records::variants::{BY_ID_MAX, BY_TEXT_MAX, Suspicion, Variant};
 use crate::records::{JobIdentity, Variants};
 use crate::schedule::decision::due::{DAY, Due};
 use crate::system::moment::HostTime;
@@ -22,23 +19,7 @@ const SETTLING: Duration = DAY.saturating_mul(7);
 /// A shorter pause may be a host that is off during a deployment.
 const PAUSE: Duration = DAY.saturating_mul(2);
 
-/// Records that a receiver of `dblock alert` has been told of a key's suspicion.
-pub(crate) fn note_suspicion_told(rows: &mut Rows, receiver: &Key, now: Now) {
-    let mut variants = Variants::read(rows);
-    if let Some(suspicion) = &mut variants.suspicion
-        && suspicion.is_news_to(receiver)
-    {
-        suspicion.told_to.push(Ledger::checksum(receiver));
-        variants.write(rows, now);
-    }
-}
-
 impl Suspicion {
-    /// A receiver that cannot be recorded is not told, because it would be told again and again.
-    pub(crate) fn is_news_to(&self, receiver: &Key) -> bool {
-        !self.told_to.contains(&Ledger::checksum(receiver)) && self.told_to.len() < RECEIVERS_MAX
-    }
-
     fn is_about(&self, jobs: &[JobIdentity; 2]) -> bool {
         let ids = self.jobs.each_ref().map(|example| example.id);
         jobs.iter().all(|job| ids.contains(&job.id))
@@ -61,7 +42,7 @@ impl<'a> Advice<'a> {
     /// Returns the suspicion while both commands are being started, unless two jobs are proven.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
         let suspicion = self.evidence.variants.suspicion.as_ref()?;
-        let is_current = self.job.journal.is_recent(suspicion.last);
+        let is_current = self.job.records.is_recent(suspicion.last);
         (is_current && self.two_jobs().is_none()).then_some(suspicion)
     }
 }
@@ -78,8 +59,8 @@ impl Observer<'_> {
         texts: Option<[u32; 2]>,
     ) {
         let variants = &mut self.evidence.variants;
-        let journal = &self.job.journal;
-        let is_recent = |variant: &Variant| journal.is_recent(variant.last);
+        let records = &self.job.records;
+        let is_recent = |variant: &Variant| records.is_recent(variant.last);
         variants.by_id.retain(is_recent);
         variants.by_text.retain(is_recent);
         // After a pause in which the hosts have agreed, other commands are another suspicion.
@@ -173,7 +154,8 @@ fn count_lasting(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::Origin;
+    use crate::lock::Key;
+    use crate::records::{Origin, mark_suspicion_notified};
     use crate::schedule::Warning;
     use crate::schedule::fixtures::{TestKey, now, start};
 
@@ -273,17 +255,17 @@ mod tests {
     }
 
     #[test]
-    fn each_receiver_is_told_once_and_the_note_ends_with_its_cause() {
+    fn each_recipient_is_notified_once_and_the_suspicion_ends_with_its_cause() {
         let mut key = TestKey::default();
         play(&mut key, |at| {
             [start("a", "run east", at), start("b", "run west", at)]
         });
-        let [told, other] = ["told", "other"].map(|name| Key::from_store(name.into()));
-        note_suspicion_told(&mut key.rows, &told, now(3000));
+        let [notified, other] = ["notified", "other"].map(|name| Key::from_store(name.into()));
+        mark_suspicion_notified(&mut key.rows, &notified, now(3000));
         let state = key.state(3000);
         let suspicion = state.advice().suspicion().expect("a suspicion");
-        assert!(!suspicion.is_news_to(&told));
-        assert!(suspicion.is_news_to(&other));
+        assert!(!suspicion.is_unsent_to(&notified));
+        assert!(suspicion.is_unsent_to(&other));
 
         for hour in 51..=53 {
             key.run(&start("a", "run east", hour * 60), 0);

@@ -13,7 +13,7 @@ use crate::lock::rules::Rows;
 use crate::records::journal::CommandDifference;
 use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
 use crate::records::variants::{Suspicion, Variant};
-use crate::records::{JobIdentity, Journal, Origin, Origins, Variants};
+use crate::records::{JobIdentity, JobRecords, Origin, Origins, Variants};
 use crate::schedule::decision::start::Trigger;
 use crate::schedule::fixtures::{TestKey, at, lease, now, start_of_any_line};
 use crate::schedule::{Due, Every, SkipReason, Stage};
@@ -56,13 +56,16 @@ impl Forgery {
     fn write(&self, rows: &mut Rows, minute: u32) {
         self.origins.clone().write(rows, now(minute));
         self.variants.clone().write(rows, now(minute));
-        let mut journal = Journal::read(rows);
-        journal.command_difference.clone_from(&self.difference);
-        if let Some(record) = journal.dues.last_mut() {
-            record.dropped.clone_from(&self.dropped);
-            record.manual = self.manual;
-        }
-        journal.write(rows, now(minute));
+        JobRecords::update(rows, now(minute), |records| {
+            records.set_command_difference(self.difference.clone());
+            if let Some(record) = records.due_times_mut().last_mut() {
+                for at in record.dropped().to_vec() {
+                    record.remove_dropped(at);
+                }
+                self.dropped.iter().for_each(|at| record.add_dropped(*at));
+                record.set_intended(self.manual);
+            }
+        });
     }
 }
 
@@ -194,9 +197,10 @@ fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], Verdict)> {
             due.trigger = Trigger::Terminal;
         }
 
-        let on_arrival = Journal::read(&key.rows).dues.len();
+        let stored = crate::schedule::ScheduleState::of(&key.rows, now(minute));
+        let on_arrival = stored.map_or(0, |state| state.job.records.due_times().len());
         let arrived = key.check_in(&due, Stage::Arriving, minute);
-        let remembered = [on_arrival, Journal::read(&key.rows).dues.len()];
+        let remembered = [on_arrival, key.state(minute).job.records.due_times().len()];
         let granted = key.check_in(&arrived.due, Stage::Granted(Token(token)), minute);
         if let (None, Some(status)) = (&granted.skip_reason, step.status) {
             key.check_out(&lease(token, 0), status, &granted.due, minute);

@@ -30,7 +30,7 @@ impl Observer<'_> {
     pub(super) fn check_for_two_jobs(&mut self, due: &Due) -> Option<Mismatch> {
         let pair = self.pair(due)?;
         // A person may run any command under the key.
-        if pair.run.manual {
+        if pair.run.is_manual {
             return None;
         }
         if let Some(other_job) = self.prove_two_jobs(&pair) {
@@ -50,7 +50,7 @@ impl Observer<'_> {
     fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
         let due = pair.due;
         let asks_once = due.policy.grace.is_none() && due.is_on_time();
-        let follows_run = pair.run.ended && self.job.age() < MINUTE;
+        let follows_run = pair.run.end.is_closed() && self.job.age() < MINUTE;
         pair.has_one_host() && due.trigger != Trigger::Reboot && (asks_once || follows_run)
     }
 
@@ -58,7 +58,7 @@ impl Observer<'_> {
     /// Returns the suspicion if the start `may_print` it, and is the first to do so.
     pub(super) fn check_for_variants(&mut self, due: &Due, may_print: bool) -> Option<Suspicion> {
         let pair = self.pair(due)?;
-        if pair.run.manual || !pair.are_variants() {
+        if pair.run.is_manual || !pair.are_variants() {
             return None;
         }
         let texts = pair
@@ -75,7 +75,7 @@ impl Observer<'_> {
     /// Looks at a start that is about to run the job after a run for the same due time has failed.
     pub(super) fn check_for_two_jobs_at_takeover(&mut self, due: &Due) {
         if let Some(pair) = self.pair(due)
-            && !pair.run.manual
+            && !pair.run.is_manual
             && let Some(other_job) = self.prove_two_jobs(&pair)
         {
             self.record_difference(&pair, other_job, true);
@@ -114,14 +114,14 @@ impl Observer<'_> {
             difference.jobs = Some(jobs.clone());
             mismatch = Some(Mismatch::Jobs(Box::new(jobs)));
         }
-        self.job.journal.command_difference = Some(difference);
+        self.job.records.set_command_difference(Some(difference));
         mismatch
     }
 
     /// Returns the recorded difference, if the one within a pair is a part of it.
     fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
         let (skipped, run) = (&pair.due.identity.job, &pair.run);
-        let difference = self.job.journal.command_difference.as_ref()?;
+        let difference = self.job.records.command_difference()?;
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
         // Between hosts, a difference that has paused is taken for another deployment.
@@ -184,7 +184,7 @@ mod tests {
             "report --old",
             60
         ));
-        assert_eq!(key.state(60).job.journal.command_difference, None);
+        assert_eq!(key.state(60).job.records.command_difference(), None);
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub(in crate::schedule) enum HostClock {
     Wrong {
         skew: i64,
         /// Whether this start has to report it. Of hosts that start together, only the first does.
-        is_news: bool,
+        is_first: bool,
     },
 }
 
@@ -53,11 +53,11 @@ impl ScheduledJob {
     /// Returns the last start with another time than the store's, unless that was long ago.
     pub(in crate::schedule) fn wrong_clock(&self) -> Option<&WrongClock> {
         let remembered_for = (self.interval() * 2).max(DAY);
-        let clock = self.journal.clock.as_ref();
+        let clock = self.records.wrong_clock();
         clock.filter(|clock| self.now <= clock.at + remembered_for)
     }
 
-    /// Judges the clock of a host that started `waited` ago. Also returns the journal's entry about
+    /// Judges the clock of a host that started `waited` ago. Also returns the record of
     /// wrong clocks, as it is with this start.
     pub(in crate::schedule) fn judge_clock(
         &self,
@@ -72,25 +72,29 @@ impl ScheduledJob {
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
         if due.is_interval() || is_tolerable(skew) {
             // This start sides with the store against any host that has disagreed with it.
-            let refuted = self.journal.clock.clone().map(|wrong_clock| WrongClock {
-                refuted: true,
-                ..wrong_clock
-            });
+            let mut refuted = self.records.wrong_clock().cloned();
+            if let Some(clock) = &mut refuted {
+                clock.refuted = true;
+            }
             return (HostClock::Accepted, refuted);
         }
 
-        // Without an earlier disagreement, the empty entry dates from 1970, so this one is news.
+        // Without an earlier disagreement, the empty entry dates from 1970, so this start is the first.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let has_just_agreed_with_store = |record: &DueRecord| {
             let is_other_host = record.host != due.host();
             let is_recent = is_tolerable(record.started().ahead_of(store_time));
             is_other_host && record.skew == 0 && is_recent
         };
-        let is_proven_wrong =
-            wrong_clock.refuted || self.journal.dues.iter().any(has_just_agreed_with_store);
+        let is_proven_wrong = wrong_clock.refuted
+            || self
+                .records
+                .due_times()
+                .iter()
+                .any(has_just_agreed_with_store);
         // Hosts that start together share the entry of the first.
-        let is_news = !is_tolerable(wrong_clock.at.millis_after(store_time));
-        if is_news {
+        let is_first = !is_tolerable(wrong_clock.at.millis_after(store_time));
+        if is_first {
             wrong_clock.host.clone_from(&due.identity.job.host);
             wrong_clock.skew = skew;
             wrong_clock.at = store_time;
@@ -98,7 +102,7 @@ impl ScheduledJob {
         wrong_clock.refuted = is_proven_wrong;
 
         let verdict = if is_proven_wrong {
-            HostClock::Wrong { skew, is_news }
+            HostClock::Wrong { skew, is_first }
         } else {
             HostClock::Disputed { skew }
         };
@@ -141,7 +145,7 @@ mod tests {
     fn the_clock_of_an_interval_job_does_not_matter() {
         let mut key = TestKey::default();
         key.check_in(&interval(600), Stage::Arriving, 60);
-        assert_eq!(key.state(60).job.journal.clock, None);
+        assert_eq!(key.state(60).job.records.wrong_clock(), None);
     }
 
     #[test]

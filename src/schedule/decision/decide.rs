@@ -5,9 +5,10 @@ use std::time::Duration;
 use super::clock::HostClock;
 use super::due::Due;
 use super::job::ScheduledJob;
-use super::skip_reason::{SkipReason, is_taken};
+use super::progress::refuses_requests;
+use super::skip_reason::SkipReason;
 use crate::lock::{Holder, Key, Token};
-use crate::records::journal::WrongClock;
+use crate::records::journal::{DueRecord, WrongClock};
 
 /// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
 /// that a large fleet does not use up the store's connections.
@@ -48,7 +49,7 @@ pub(in crate::schedule) struct Decision {
     /// Whether it uses up one of the places in the key's queue.
     pub takes_queue_place: bool,
     pub clock: HostClock,
-    /// The journal's entry about wrong clocks, as it is with this start.
+    /// The record of wrong clocks, as it is with this start.
     pub wrong_clock: Option<WrongClock>,
 }
 
@@ -76,7 +77,9 @@ pub(in crate::schedule) fn decide(
     let mut clock = HostClock::Accepted;
     if call.stage == Stage::Arriving {
         due = job.choose_zone(due);
-        (clock, job.journal.clock) = job.judge_clock(&due, call.waited);
+        let wrong_clock;
+        (clock, wrong_clock) = job.judge_clock(&due, call.waited);
+        job.records.set_wrong_clock(wrong_clock);
         due = clock.adjust(due);
     }
     due.admission.last_due = job.last_success_before(&due);
@@ -91,11 +94,14 @@ pub(in crate::schedule) fn decide(
     let may_be_needed = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
 
     // Should it poll instead of asking for the key? A start by a person may always ask.
-    let places_taken = job.journal.record(&due).map_or(0, |record| record.starts);
+    let places_taken = job
+        .records
+        .record(&due)
+        .map_or(0, DueRecord::queue_places_taken);
     let has_queue_place = places_taken < QUEUE_PLACES;
     let polls = match call.stage {
         Stage::Arriving => may_be_needed && !has_queue_place && !due.trigger.is_manual(),
-        Stage::Polling => may_be_needed && is_taken(holders),
+        Stage::Polling => may_be_needed && refuses_requests(holders),
         Stage::Refused | Stage::Granted(_) => false,
     };
     Decision {
@@ -104,6 +110,6 @@ pub(in crate::schedule) fn decide(
         polls,
         takes_queue_place: call.stage == Stage::Arriving && may_be_needed && has_queue_place,
         clock,
-        wrong_clock: job.journal.clock,
+        wrong_clock: job.records.wrong_clock().cloned(),
     }
 }

@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::calendar::Calendar;
-use super::start::{Admission, Course, RunPolicy, StartIdentity, Trigger};
-use crate::records::Stamp;
+use super::start::{Admission, RunPolicy, StartIdentity, Trigger};
+use crate::records::{Course, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
 /// A start is near its due time for this long, which allows for a line that sleeps first. Any two

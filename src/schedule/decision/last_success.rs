@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use super::due::Due;
-use crate::lock::rules::Rows;
-use crate::lock::{Entry, Key, Now, Row};
-use crate::records::{Resolution, ScheduleRow};
+use crate::lock::{Key, Now, Row};
+use crate::records::ScheduleRow;
+pub use crate::records::note_end;
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -22,7 +22,7 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    pub(in crate::schedule) fn of(row: &ScheduleRow, now: Now) -> Self {
+    fn of(row: &ScheduleRow, now: Now) -> Self {
         let now = now.store_time();
         let since = row.since().unwrap_or(now);
         Self {
@@ -55,30 +55,6 @@ impl Row {
         let row = ScheduleRow::from_row(self)?;
         Some(Schedule::of(&row, now))
     }
-}
-
-/// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes the
-/// last success. An unscheduled one settles only a due time that a scheduled run has already tried.
-pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
-    let stored_period = ScheduleRow::read(rows).map(|row| {
-        let interval = Resolution::read(&row, rows).and_then(|resolution| resolution.interval);
-        // A failure leaves the resolution in force, and with it the row's shorter period.
-        let interval = interval.filter(|_| entry.succeeded());
-        interval.map_or(row.period(), Duration::from_millis)
-    });
-    let Some(period) = entry.every.or(stored_period) else {
-        return;
-    };
-    let mut row = ScheduleRow::after_run(rows, entry, now);
-    row.set_period(period);
-    let mut note = row.note();
-    // A success after the last scheduled run also satisfies the due time which that run tried.
-    let is_later_run = entry.grant.token.0 > note.token;
-    if entry.succeeded() && is_later_run && note.due.is_some() {
-        note.done = true;
-        row.set_note(note);
-    }
-    row.write(rows);
 }
 
 /// Returns the row of a job that has been started or declared for the first time.

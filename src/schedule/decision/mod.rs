@@ -14,7 +14,8 @@
 //! | `job.rs` | the stored facts that the others read |
 //! | `skip_reason.rs` | what keeps a start from running the job: a success, no try left, another run, or the time |
 //! | `repeats.rs` | whether another start has begun the job, and whether that run was interrupted |
-//! | `note.rs`, `journal.rs`, `last_success.rs` | what runs record for that: ends, beginnings, and any success |
+//! | `progress.rs` | whether a run is in progress, and takes its usual time |
+//! | `due_records.rs`, `last_success.rs` | which records belong to a start; the part that every version has |
 //! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
 //! | `start.rs` | what else a start consists of: its trigger, its options, its identity, and what it learns |
 //! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
@@ -25,13 +26,13 @@ pub(super) mod calendar;
 pub(super) mod clock;
 pub(super) mod decide;
 pub(super) mod due;
+mod due_records;
 pub(super) mod job;
-mod journal;
 pub(crate) mod last_success;
-mod note;
 pub(super) mod overdue;
 pub(super) mod preference;
-pub(super) mod repeats;
+pub(super) mod progress;
+mod repeats;
 pub(super) mod skip_reason;
 pub(super) mod start;
 mod zone;

@@ -3,15 +3,11 @@
 use std::time::Duration;
 
 use super::calendar::Calendar;
-use super::due::{DAY, Due, MINUTE, default_grace};
+use super::due::{Due, MINUTE, default_grace};
 use super::job::ScheduledJob;
+use super::progress::is_usual;
 use crate::lock::to_millis;
 use crate::system::moment::{Clock, Moment, StoreTime};
-
-/// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
-pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
-    held <= usually.map_or(DAY, |usual| usual * 3 + MINUTE)
-}
 
 impl ScheduledJob {
     /// Returns whether the job is overdue.
@@ -23,7 +19,7 @@ impl ScheduledJob {
     pub(crate) fn late(&self) -> Option<Duration> {
         let due = self.late_from()?;
         let late = self.now.since(due);
-        if !self.is_past_grace(due, self.now) || self.is_under_way(due, late) {
+        if !self.is_past_grace(due, self.now) || self.has_timely_run(due) {
             return None;
         }
         Some(late)
@@ -35,7 +31,7 @@ impl ScheduledJob {
         if let Some(first) = self.first_declared() {
             return Some(first);
         }
-        if self.is_new() {
+        if self.records.is_new() {
             // The first start may come at any time, so its due time says nothing.
             return Some(self.since());
         }
@@ -44,20 +40,20 @@ impl ScheduledJob {
             return Some(next);
         }
         // Searching a calendar is slow, and this one search rules out most jobs in a long list.
-        if self.was_ever_settled() && next > self.now {
+        if self.records.was_ever_settled() && next > self.now {
             return None;
         }
         Some(self.due_at())
     }
 
     /// Returns whether a run is in progress that began within half a period after `due`, and is
-    /// within its normal duration. The due time was `late` ago.
-    pub(in crate::schedule) fn is_under_way(&self, due: StoreTime, late: Duration) -> bool {
+    /// takes its [usual](is_usual) time.
+    pub(in crate::schedule) fn has_timely_run(&self, due: StoreTime) -> bool {
         let Some(held) = self.running else {
             return false;
         };
-        let began_in_time = late < held + self.period(due) / 2;
-        began_in_time && is_usual(held, self.took())
+        let began_in_time = self.now.since(due) < held + self.period(due) / 2;
+        began_in_time && is_usual(held, self.records.last_duration())
     }
 
     /// Returns the first due time without a success, which may lie in the future.
@@ -73,8 +69,8 @@ impl ScheduledJob {
 
     /// Returns the first due time of a declared job, until it has had a success since.
     fn first_declared(&self) -> Option<StoreTime> {
-        let declared_at = self.journal.declared?.since?;
-        let has_succeeded_since = self.was_ever_settled() && self.since() >= declared_at;
+        let declared_at = self.records.declaration()?.since?;
+        let has_succeeded_since = self.records.was_ever_settled() && self.since() >= declared_at;
         if has_succeeded_since {
             return None;
         }
@@ -82,11 +78,11 @@ impl ScheduledJob {
     }
 
     fn interval_due_at(&self) -> StoreTime {
-        if self.is_new() {
+        if self.records.is_new() {
             return self.since();
         }
         // An interval counts from the start of a run, unless the run has outlasted it.
-        let rest = match self.took() {
+        let rest = match self.records.last_duration() {
             Some(took) if took < self.interval() => self.interval() - took,
             _ => self.interval(),
         };
@@ -94,13 +90,14 @@ impl ScheduledJob {
     }
 
     fn calendar_due_at(&self, calendar: &Calendar) -> StoreTime {
-        if !self.was_ever_settled() {
+        if !self.records.was_ever_settled() {
             return self.every().due_time_of(self.since());
         }
         let first_due = calendar.next(self.since());
         let first = Due::starting_at(self.every(), first_due.taken_as_host_time());
         // A host with a fast clock may finish before the job is due by the store's.
-        let is_done = self.note.done && self.note.due.is_some_and(|stamp| first.matches(stamp));
+        let tried = self.records.last_tried_due();
+        let is_done = tried.is_some_and(|it| it.is_settled && first.matches(it.stamp));
         let due_at = if is_done { first.next } else { first.at };
         due_at.taken_as_store_time()
     }
@@ -162,11 +159,11 @@ impl ScheduledJob {
 
     /// Returns whether `--grace` is so long that the run after that for `due` fits into it.
     pub(in crate::schedule) fn tolerates_failure(&self, due: StoreTime) -> bool {
-        self.journal.grace.is_some() && self.grace(due) >= self.period(due) * 2
+        self.records.grace().is_some() && self.grace(due) >= self.period(due) * 2
     }
 
     fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
-        match (self.given_grace(), &self.calendar) {
+        match (self.records.grace(), &self.calendar) {
             (Some(given), _) => given,
             (None, Some(_)) => default_grace(self.period(due)),
             (None, None) => self.interval() / 4,

@@ -1,42 +1,67 @@
-//! Whether another start has already begun the job for a due time, and what became of that run.
+//! Whether another start has already begun the job for a due time, and whether that run was interrupted.
+//! The readings of an interruption differ:
+//!
+//! | reading | looks at | counts a [`RunEnd`] that is |
+//! |---|---|---|
+//! | `run_to_take_over` | the last run for a start's due time, if it had a job | `Unrecorded`, `Interrupted`, `Stopped` |
+//! | `runs_without_result` | all runs for a start's due time | `Unrecorded`, `Interrupted` |
+//! | `last_run_has_no_result` | the last run for any due time | `Unrecorded`, `Interrupted` |
+//! | `has_recorded_interruption` | the last run for any due time | `Interrupted` |
 
 use super::due::Due;
 use super::job::ScheduledJob;
-use crate::records::journal::{Missed, RunRecord};
-
-/// The statuses of a command that cannot be executed, or is not found.
-const NOT_EXECUTED: [Option<u8>; 2] = [Some(126), Some(127)];
+use crate::records::journal::{DueRecord, Missed};
+use crate::records::{Run, RunEnd};
 
 impl ScheduledJob {
-    /// Returns the host on which another start has begun the job for this due time, if one has.
-    pub(in crate::schedule) fn earlier_run(&self, due: &Due) -> Option<&str> {
-        let mut begun = self.repeats.begun.iter().rev();
-        if let Some(run) = begun.find(|run| due.is_covered_by(run.stamp, self.now)) {
-            return (run.start != due.identity.id).then_some(&run.host);
-        }
-        // A line without `--at-most-once` leaves only the journal and the note.
-        if let Some(run) = self.last_run_of_others(due) {
-            return Some(&run.job.host);
-        }
-        let record = self.journal.record(due);
-        let has_failed = self.note_covers(due) && self.note.failures > 0;
-        let was_interrupted = record.is_some_and(|record| record.deaths > 0);
-        (has_failed || was_interrupted).then_some("another host")
+    /// Only a start that has the lock may ask, because the run may otherwise be in progress.
+    pub(in crate::schedule) fn run_to_take_over(&self, due: &Due) -> Option<Run> {
+        let run = self.last_run_of_others(due)?;
+        (run.had_job && run.end != RunEnd::Finished).then_some(run)
     }
 
-    /// Returns the last run for a due time, if it was interrupted. Only a start that has the lock
-    /// can tell that from a run in progress.
-    pub(in crate::schedule) fn interrupted_run(&self, due: &Due) -> Option<&RunRecord> {
-        // Earlier versions record an interruption as an end that has used up no try.
-        let run = self.last_run_of_others(due)?;
-        (!run.ended || run.token == self.repeats.stopped || self.has_ended_without_result(run))
-            .then_some(run)
+    /// Includes a run in progress, but not the start's own.
+    pub(in crate::schedule) fn runs_without_result(&self, due: &Due) -> u16 {
+        let record = self.records.record(due);
+        let earlier = record.map_or(0, DueRecord::earlier_interruptions);
+        let last = self.last_run_of_others(due);
+        earlier.saturating_add(last.is_some_and(|run| !run.end.is_closed()).into())
+    }
+
+    /// Includes a run in progress.
+    pub(in crate::schedule) fn last_run_has_no_result(&self) -> bool {
+        self.records
+            .last_run()
+            .is_some_and(|run| !run.end.is_closed())
+    }
+
+    /// Leaves out a run whose host has died, unless `--at-most-once` has kept a later start from taking over.
+    pub(crate) fn has_recorded_interruption(&self) -> bool {
+        self.records
+            .last_run()
+            .is_some_and(|run| run.end == RunEnd::Interrupted)
+    }
+
+    /// Returns the host on which another start has begun the job for this due time, if one has.
+    pub(in crate::schedule) fn earlier_run(&self, due: &Due) -> Option<String> {
+        let mut begun = self.records.only_runs().iter();
+        if let Some(run) = begun.rfind(|run| due.is_covered_by(run.stamp, self.now)) {
+            return (run.start != due.identity.id).then(|| run.host.clone());
+        }
+        // The run may have come from a line without `--at-most-once`.
+        if let Some(run) = self.last_run_of_others(due).filter(|run| run.had_job) {
+            return Some(run.job.host);
+        }
+        let record = self.records.record(due);
+        let has_failed = self.tried(due).is_some_and(|tried| tried.failures > 0);
+        let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
+        (has_failed || was_interrupted).then(|| "another host".to_owned())
     }
 
     /// Returns the host on which the job was started for the latest due time, if that was with
-    /// `--at-most-once` and it has not succeeded.
+    /// `--at-most-once` and the job has not succeeded.
     pub(crate) fn host_of_only_run(&self) -> Option<&str> {
-        let run = self.repeats.begun.last()?;
+        let run = self.records.only_runs().last()?;
         let latest = self.calendar.as_ref()?.last(self.now);
         let due = Due::starting_at(self.every(), latest.taken_as_host_time());
         (due.matches(run.stamp) && !self.has_recorded_success(&due)).then_some(&run.host)
@@ -44,29 +69,15 @@ impl ScheduledJob {
 
     /// Returns the same for the due times of a gap.
     pub(crate) fn host_of_only_run_in(&self, gap: Missed) -> Option<&str> {
-        let mut begun = self.repeats.begun.iter();
+        let mut begun = self.records.only_runs().iter();
         let run = begun
             .rfind(|run| (gap.first..=gap.last).contains(&run.stamp.at.taken_as_store_time()))?;
         Some(&run.host)
     }
 
-    /// Returns whether the last run that has recorded its end was interrupted.
-    pub(crate) fn was_interrupted(&self) -> bool {
-        let run = self.journal.run.as_ref();
-        run.is_some_and(|run| run.token == self.note.token && !run.ended)
-    }
-
-    /// Returns the last run for a due time, unless it is the start's own or had no job.
-    fn last_run_of_others(&self, due: &Due) -> Option<&RunRecord> {
-        let run = self.journal.run_for(due)?;
-        let was_not_executed =
-            self.has_ended_without_result(run) && NOT_EXECUTED.contains(&self.note.exit);
-        let had_job = run.token != self.repeats.unstarted && !was_not_executed;
-        (had_job && !run.is_run_of(due)).then_some(run)
-    }
-
-    fn has_ended_without_result(&self, run: &RunRecord) -> bool {
-        let note = &self.note;
-        run.ended && note.token == run.token && !note.attended && !note.done && note.failures == 0
+    /// Returns the last run for a due time, unless the start has begun it in a call that is repeated.
+    fn last_run_of_others(&self, due: &Due) -> Option<Run> {
+        let is_own = |run: &Run| run.started == due.started && run.job == due.identity.job;
+        self.records.run_for(due).filter(|run| !is_own(run))
     }
 }

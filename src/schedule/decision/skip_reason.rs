@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use super::due::{Due, Every, TRIAL};
 use super::job::ScheduledJob;
-use super::overdue::is_usual;
+use super::progress::{has_live_lease, is_usual, refuses_requests, renewing_run};
 use super::start::Trigger;
-use crate::lock::{Holder, Kind, State, Terms};
+use crate::lock::{Holder, Kind, State};
+use crate::records::journal::DueRecord;
 
 /// The reason for skipping a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -74,12 +75,12 @@ impl ScheduledJob {
         self.resolved(due, waited)
             .or_else(|| self.success(due, rows, waited))
             .or_else(|| self.out_of_tries(due, rows))
-            .or_else(|| self.run_in_progress(due, rows, waited))
+            .or_else(|| self.skip_for_renewing_run(due, rows, waited))
             .or_else(|| self.forbidden_start(due, rows, waited))
     }
 
     fn resolved(&self, due: &Due, waited: Duration) -> Option<SkipReason> {
-        let resolution = self.resolution.as_ref()?;
+        let resolution = self.records.resolution.as_ref()?;
         // With an interval, a start that has been waiting may have any due time.
         let was_waiting = due.is_interval() && self.now.since(resolution.at) < waited;
         let by = resolution.by.clone();
@@ -89,14 +90,13 @@ impl ScheduledJob {
     /// Applies `--at-most-once` and `--wait`. While the key is taken, the start waits as usual: the
     /// holder may yet succeed, and a start that gives up has to name it.
     fn forbidden_start(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
-        if is_taken(rows) {
+        if refuses_requests(rows) {
             return None;
         }
         if due.policy.at_most_once
             && due.trigger != Trigger::Forced
             && let Some(host) = self.earlier_run(due)
         {
-            let host = host.to_owned();
             return Some(SkipReason::AlreadyStarted { host });
         }
         due.is_too_late(waited).then_some(SkipReason::TooLate)
@@ -124,20 +124,20 @@ impl ScheduledJob {
     }
 
     pub(super) fn has_recorded_success(&self, due: &Due) -> bool {
-        let is_in_note = self.note.done && self.note_covers(due);
-        is_in_note || self.journal.record(due).is_some_and(|record| record.done)
+        self.tried(due).is_some_and(|tried| tried.is_settled)
+            || self.records.record(due).is_some_and(DueRecord::is_settled)
     }
 
     /// Returns whether a `done` row covers a start. Version 0.1 reads and writes only these rows.
     fn done_row_covers(&self, due: &Due, row: &Holder, waited: Duration) -> bool {
-        let is_in_note = self.note.token == row.grant.token.0;
         match due.every {
             Every::Interval(length) => {
                 // The first age survives a reboot, the second a change of the interval.
                 let age = length.saturating_sub(row.remaining).max(row.held);
                 let age_at_start = age.saturating_sub(waited);
                 // A person who tries the job out must not cancel the scheduler's next run.
-                let was_trial = is_in_note && self.note.attended && !due.trigger.is_manual();
+                let was_trial =
+                    self.records.was_manual(row.grant.token) && !due.trigger.is_manual();
                 let counts_for = if was_trial {
                     TRIAL.min(length / 2)
                 } else {
@@ -145,10 +145,10 @@ impl ScheduledJob {
                 };
                 age_at_start < counts_for
             }
-            // If the note has the run, it knows the due time, and the row's age is only a guess.
+            // If the run has recorded its end, its due time is known, and the row's age is only a guess.
             Every::Calendar(_) => {
                 let earliest = due.earliest().taken_as_store_time();
-                !is_in_note && row.grant_time() > Some(earliest)
+                row.grant.token != self.records.last_ended() && row.grant_time() > Some(earliest)
             }
         }
     }
@@ -158,12 +158,12 @@ impl ScheduledJob {
             return None;
         }
         let tries = due.policy.tries?;
-        let has_failed = self.note_covers(due) && !self.note.done;
-        let failures = if has_failed { self.note.failures } else { 0 };
+        let unsettled = self.tried(due).filter(|tried| !tried.is_settled);
+        let failures = unsettled.map_or(0, |tried| tried.failures);
         // A run without a result was interrupted, unless it still has its lease.
-        let is_one_alive = rows.iter().any(|row| row.state.is_live());
-        let unfinished = self.journal.unfinished_runs(due);
-        let interruptions = unfinished.saturating_sub(u16::from(is_one_alive));
+        let interruptions = self
+            .runs_without_result(due)
+            .saturating_sub(has_live_lease(rows).into());
         // The first interruption uses up no try, because it need not be the job's fault.
         let used = failures.saturating_add(interruptions.saturating_sub(1));
         if used < tries {
@@ -174,24 +174,24 @@ impl ScheduledJob {
         ))
     }
 
-    fn run_in_progress(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
-        let run = rows.iter().find(|row| row.is_running())?;
+    /// Finds a run that renews its lease. Whether the run is for this due time is judged by its age alone.
+    fn skip_for_renewing_run(
+        &self,
+        due: &Due,
+        rows: &[Holder],
+        waited: Duration,
+    ) -> Option<SkipReason> {
+        let run = renewing_run(rows)?;
         // A run that started well before this due time may be a late run for the previous one.
         let is_recent = due.is_interval() || run.held < waited + due.delay() + due.period() / 10;
         if is_recent && due.is_run_by(run, waited) {
             Some(SkipReason::Running)
-        } else if is_usual(run.held, self.took()) {
+        } else if is_usual(run.held, self.records.last_duration()) {
             Some(SkipReason::Overrun)
         } else {
             None
         }
     }
-}
-
-/// Returns whether a request for the key would be refused.
-pub(super) fn is_taken(holders: &[Holder]) -> bool {
-    let terms = Terms::default();
-    holders.iter().any(|holder| holder.excludes(&terms))
 }
 
 impl Due {
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_death_uses_up_no_try() {
+    fn the_first_interruption_uses_up_no_try() {
         let mut key = TestKey::default();
         let mut begin = |host, token| {
             let due = with_tries(start(host, "report", 60), 1);

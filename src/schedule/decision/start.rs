@@ -65,14 +65,3 @@ pub(crate) struct Admission {
     /// The host of the interrupted run that this start takes over from, known after its grant.
     pub restart_of: Option<String>,
 }
-
-/// What has become of the job of a start that had the lock.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Course {
-    /// The job has had a result of its own, or a person has ended it from the keyboard.
-    #[default]
-    Finished,
-    /// dblock was asked to stop, or has lost the lease.
-    Interrupted,
-    NeverBegan,
-}

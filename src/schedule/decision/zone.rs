@@ -17,7 +17,7 @@ impl ScheduledJob {
             return due.in_best_zone(proven);
         };
         // A declaration alone shows nothing.
-        let proven = proven.filter(|_| !self.journal.dues.is_empty());
+        let proven = proven.filter(|_| !self.records.due_times().is_empty());
         let has_fitted = proven.is_some_and(|stored| is_read_by(&named, stored));
         let Some(unnamed) = due.in_unnamed_zone() else {
             let fits = named.is_on_time() || has_fitted;
@@ -41,18 +41,22 @@ impl ScheduledJob {
     /// Returns what the starts so far have shown. Earlier versions leave only the starts themselves.
     fn is_cron_tz_obeyed(&self, due: &Due) -> Option<bool> {
         let is_near = |record: &&DueRecord| record.started().since(record.stamp.at) < NEAR;
-        let mut near_starts = self.journal.dues.iter().rev().filter(is_near);
+        let mut near_starts = self.records.due_times().iter().rev().filter(is_near);
         let shown_by =
             |record: &DueRecord| shown_by(&due.moved(due.every.clone(), record.started()));
-        self.repeats
-            .is_cron_tz_obeyed
+        self.records
+            .is_cron_tz_obeyed()
             .or_else(|| near_starts.find_map(shown_by))
     }
 
     /// Records what a start shows about its scheduler, once its zone has been chosen.
     pub(in crate::schedule) fn note_zone(&mut self, due: &Due) {
-        if !due.trigger.is_manual() && due.is_near_due_time() && due.admission.skew == 0 {
-            self.repeats.is_cron_tz_obeyed = shown_by(due).or(self.repeats.is_cron_tz_obeyed);
+        if !due.trigger.is_manual()
+            && due.is_near_due_time()
+            && due.admission.skew == 0
+            && let Some(is_obeyed) = shown_by(due)
+        {
+            self.records.set_cron_tz_obeyed(is_obeyed);
         }
     }
 
@@ -73,7 +77,7 @@ impl ScheduledJob {
 
     /// Returns whether the last due time, if there is one, had a start within its grace.
     fn was_started_on_time(&self) -> bool {
-        let last = self.journal.dues.last();
+        let last = self.records.due_times().last();
         last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
     }
 

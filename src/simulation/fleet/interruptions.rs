@@ -11,8 +11,8 @@ use crate::lease::call::Call;
 use crate::lock::{
     Claimant, End, Ending, Entry, Grant, Key, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,
 };
-use crate::records::{JobIdentity, Ledger};
-use crate::schedule::{self, CheckIn, CheckedIn, Course, Due, Every, Stage};
+use crate::records::{self, JobIdentity, Ledger};
+use crate::schedule::{CheckIn, CheckedIn, Course, Due, Every, Stage};
 use crate::simulation::setting;
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
@@ -309,8 +309,9 @@ impl Fleet {
                 self.has_incident &= !matches!(notification, Notification::Recovered { .. });
             }
             if let Some(last) = update.last_restart {
-                let mark =
-                    |rows: &mut _, now| schedule::note_restarts_told(rows, &recipient, last, now);
+                let mark = |rows: &mut _, now| {
+                    records::mark_restarts_notified(rows, &recipient, last, now)
+                };
                 store.amend(&key(), &mark).expect("a store");
             }
             self.ledger.update([(&update.key, &update.entry)]);

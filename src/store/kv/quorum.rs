@@ -437,8 +437,8 @@ impl<C: KvBackend> Records for Quorum<C> {
     /// A server may have missed the last runs.
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let mut all = self.ask(|server| server.schedule_states(key))?.concat();
-        all.sort_by_key(|state| (state.job.schedule.key.clone(), state.staleness()));
-        all.dedup_by(|next, last| next.job.schedule.key == last.job.schedule.key);
+        all.sort_by_key(|state| (state.job.key().clone(), state.staleness()));
+        all.dedup_by(|next, last| next.job.key() == last.job.key());
         Ok(all)
     }
 

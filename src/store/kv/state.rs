@@ -29,7 +29,7 @@ impl RecordKind {
     fn progress(self, snapshot: &Snapshot) -> Option<u64> {
         let (rows, now) = (snapshot.rows(), snapshot.moment());
         if let Self::Schedule = self {
-            return Some(ScheduleState::of(&rows, now)?.job.last_token());
+            return Some(ScheduleState::of(&rows, now)?.job.records.last_ended().0);
         }
         let mark = Mark::read(rows.get(self.slots().first()?)?.clone(), now)?;
         Some(match mark.kind {

@@ -23,7 +23,7 @@ pub(super) enum Glyph {
     Skipped,
     Blocked,
     Succeeded,
-    ByHand,
+    Acquired,
     Held,
     Missed,
     Failed,
@@ -43,7 +43,7 @@ impl Glyph {
     pub(super) const BARS: [Self; 6] = [
         Self::Blocked,
         Self::Succeeded,
-        Self::ByHand,
+        Self::Acquired,
         Self::Held,
         Self::Failed,
         Self::Broken,
@@ -52,7 +52,7 @@ impl Glyph {
     pub(super) fn of(entry: &Entry) -> Self {
         match entry.ending {
             Ending::Exited if entry.succeeded() => Self::Succeeded,
-            Ending::Released => Self::ByHand,
+            Ending::Released => Self::Acquired,
             Ending::Lost | Ending::Revoked | Ending::Error | Ending::Expired => Self::Broken,
             _ => Self::Failed,
         }
@@ -70,7 +70,7 @@ impl Glyph {
             Self::Skipped => (".", Tone::Faint, "skipped", "skipped, because it was busy"),
             Self::Blocked => ("=", Tone::Paused, "blocked", "blocked"),
             Self::Succeeded => ("█", Tone::Good, "well", "ok"),
-            Self::ByHand => ("▒", Tone::Faint, "by-hand", "dblock acquire"),
+            Self::Acquired => ("▒", Tone::Faint, "by-hand", "dblock acquire"),
             Self::Held => (">", Tone::Busy, "held", "still held"),
             Self::Missed => ("?", Tone::Bad, "missed", "due, but missed"),
             Self::Failed => ("x", Tone::Odd, "failed", "failed"),
@@ -382,8 +382,8 @@ pub(super) mod tests {
 
     #[test]
     fn a_due_time_is_not_missed_while_its_run_goes_on() {
-        let missed = |story| {
-            let mut overview = overview_of(&[("k", story)]);
+        let missed = |scenario| {
+            let mut overview = overview_of(&[("k", scenario)]);
             let now = overview.now.unix_millis();
             for row in &mut overview.rows {
                 row.acquired_at = Some(now - 6 * HOUR);
@@ -484,7 +484,7 @@ pub(super) mod tests {
             (250, 300, Some(Glyph::Broken)),
             (251, 300, None),
             (100, 400, Some(Glyph::Broken)),
-            (390, 500, Some(Glyph::ByHand)),
+            (390, 500, Some(Glyph::Acquired)),
             (400, 500, None),
         ] {
             assert_eq!(lane.glyph_in(from, to), glyph, "{from}..{to}");

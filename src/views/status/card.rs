@@ -303,7 +303,7 @@ impl Card {
         if let Some(missed) = schedule.missed() {
             self.add("missed", &missed_times(missed, now));
         }
-        if let Some(last) = schedule.job.restarts().last() {
+        if let Some(last) = schedule.job.records.restarts().last() {
             self.add("restarted", &restart(last, now));
         }
         if let Some(overrun) = schedule.overrun() {

@@ -122,7 +122,7 @@ pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<
 pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
     let at = moment_in_zone(schedule.job.since(), now);
     let every = frequency(schedule);
-    if let Some(resolution) = &schedule.job.resolution {
+    if let Some(resolution) = &schedule.job.records.resolution {
         let at = moment_in_zone(resolution.at, now);
         return format!("resolved {at}, due {every}");
     }

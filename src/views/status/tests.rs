@@ -15,17 +15,19 @@ fn screen(width: usize) -> Option<Screen> {
     })
 }
 
-/// Returns so many keys with each story, named `job-0` and up.
+/// Returns so many keys with each scenario, named `job-0` and up.
 fn fleet(groups: &[(usize, &str)]) -> Overview {
-    let stories = groups.iter().flat_map(|&(count, story)| vec![story; count]);
-    let names: Vec<_> = (0..stories.clone().count())
+    let scenarios = groups
+        .iter()
+        .flat_map(|&(count, scenario)| vec![scenario; count]);
+    let names: Vec<_> = (0..scenarios.clone().count())
         .map(|n| format!("job-{n}"))
         .collect();
     overview_of(
         &names
             .iter()
             .map(String::as_str)
-            .zip(stories)
+            .zip(scenarios)
             .collect::<Vec<_>>(),
     )
 }
@@ -116,9 +118,9 @@ fn names_stay_whole_while_other_columns_can_go() {
     assert!(!text.contains("USUAL"), "{text}");
 }
 
-fn card_of(story: &str) -> String {
+fn card_of(scenario: &str) -> String {
     let key = Key::from_store("k".into());
-    let mut overview = overview_of(&[("k", story)]);
+    let mut overview = overview_of(&[("k", scenario)]);
     overview
         .outputs
         .insert(key.clone(), "one\n\x1b[2Jtwo".into());

@@ -1,0 +1,214 @@
+//! The records of a scheduled job, decoded. Rules read facts here and make named changes, which alter
+//! the stored fields in place, so that nothing is lost that another version wrote.
+
+use std::time::Duration;
+
+use super::journal::{
+    CommandDifference, Declaration, DueRecord, GAPS_MAX, Journal, Missed, WrongClock, keep_last,
+};
+use super::note::ScheduleNote;
+use super::repeats::Repeats;
+use super::resolution::Resolution;
+use super::schedule_row::{RESOLVED, ScheduleRow};
+use crate::lock::rules::Rows;
+use crate::lock::{Now, to_millis};
+use crate::system::moment::{HostTime, StoreTime};
+
+/// What is stored about the due times and the runs of a job. `runs.rs` has the part about runs.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct JobRecords {
+    /// The end of the last success, or else when the job became known. After a resolution, this is when
+    /// a success for the resolved due time would have ended.
+    pub since: StoreTime,
+    /// For a cron expression, the time from the last recorded due time to the next.
+    pub interval: Duration,
+    /// The host of the last success, and the end of that run.
+    pub last_success: Option<(String, StoreTime)>,
+    /// What a person has resolved since the last success. A resolution settles a due time too.
+    pub resolution: Option<Resolution>,
+    pub(super) note: ScheduleNote,
+    pub(super) journal: Journal,
+    pub(super) repeats: Repeats,
+}
+
+impl JobRecords {
+    /// `row` may be one that is not yet among the key's `rows`.
+    pub(crate) fn read(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
+        let now = now.store_time();
+        let resolution = Resolution::read(row, rows);
+        let resolved = resolution.as_ref();
+        let since = resolved.and_then(|it| it.since).or(row.since());
+        let since = since.map_or(now, |since| since.min(now));
+        let interval = resolved.and_then(|it| it.interval);
+        Self {
+            since,
+            interval: interval.map_or(row.period(), Duration::from_millis),
+            last_success: match resolved {
+                Some(resolution) => resolution.success.clone(),
+                None => row.last_host().map(|host| (host.to_owned(), since)),
+            },
+            resolution,
+            note: row.note(),
+            journal: Journal::read(rows),
+            repeats: Repeats::read(rows),
+        }
+    }
+
+    /// Applies a change to the records of a key, if the key has a schedule.
+    pub(crate) fn update(rows: &mut Rows, now: Now, change: impl FnOnce(&mut Self)) {
+        if let Some(row) = ScheduleRow::read(rows) {
+            let stored = Self::read(&row, rows, now);
+            let mut records = stored.clone();
+            change(&mut records);
+            records.write_changes(&stored, rows, now);
+        }
+    }
+
+    /// Writes the records beside the schedule's row that differ from the `stored` ones.
+    pub(crate) fn write_changes(&self, stored: &Self, rows: &mut Rows, now: Now) {
+        self.repeats.clone().write(rows, now);
+        if self.journal != stored.journal {
+            self.journal.clone().write(rows, now);
+        }
+    }
+
+    /// Writes the schedule's row with the end of the last run.
+    pub(crate) fn write_schedule(&self, mut row: ScheduleRow, rows: &mut Rows) {
+        row.set_note(self.note.clone());
+        row.write(rows);
+    }
+
+    /// Writes all records. The journal gets a new revision, even if nothing else in it has changed.
+    pub(crate) fn write(self, row: ScheduleRow, rows: &mut Rows, now: Now) {
+        self.write_schedule(row, rows);
+        self.repeats.write(rows, now);
+        self.journal.write(rows, now);
+    }
+
+    /// Returns what orders the copies on the servers of a quorum. The greatest is the newest.
+    pub(crate) fn version(&self) -> (u64, u64) {
+        (self.note.token, self.journal.revision)
+    }
+
+    /// Returns whether the job has ever succeeded, or been resolved.
+    pub(crate) fn was_ever_settled(&self) -> bool {
+        self.settled_on().is_some()
+    }
+
+    /// Returns the host of the last success as every version shows it, which is `(resolved)` after a resolution.
+    pub(crate) fn settled_on(&self) -> Option<&str> {
+        let host = self.last_success.as_ref().map(|(host, _)| &**host);
+        self.resolution.as_ref().map_or(host, |_| Some(RESOLVED))
+    }
+
+    /// Returns whether the job has been started or declared, but no run has ever ended.
+    pub(crate) fn is_new(&self) -> bool {
+        let is_expected = !self.journal.dues.is_empty() || self.journal.declared.is_some();
+        is_expected && !self.was_ever_settled() && self.note.token == 0
+    }
+
+    /// Returns the last due times, in the order of their first starts.
+    pub(crate) fn due_times(&self) -> &[DueRecord] {
+        &self.journal.dues
+    }
+
+    pub(crate) fn due_times_mut(&mut self) -> &mut Vec<DueRecord> {
+        &mut self.journal.dues
+    }
+
+    /// Returns the due times that are known as that of the last success. Version 0.1 and runs without
+    /// `--every` record none.
+    pub(crate) fn last_successful_dues(&self) -> [Option<HostTime>; 2] {
+        let in_note = self.note.due.filter(|_| self.note.done);
+        match &self.resolution {
+            Some(resolution) => [resolution.last_due, None],
+            None => [in_note.map(|stamp| stamp.at), self.journal.last_due],
+        }
+    }
+
+    /// Returns the `--grace` of the last run or declaration.
+    pub(crate) fn grace(&self) -> Option<Duration> {
+        self.journal.grace.map(Duration::from_millis)
+    }
+
+    /// Returns the offset from UTC of the next due time, in seconds, if the zone has no name.
+    pub(crate) fn zone_offset(&self) -> Option<i32> {
+        self.journal.offset
+    }
+
+    pub(crate) fn set_grace_and_offset(&mut self, grace: Option<Duration>, offset: Option<i32>) {
+        (self.journal.grace, self.journal.offset) = (grace.map(to_millis), offset);
+    }
+
+    pub(crate) fn declaration(&self) -> Option<Declaration> {
+        self.journal.declared
+    }
+
+    pub(crate) fn declare(&mut self, declaration: Declaration, grace: Option<Duration>) {
+        (self.journal.declared, self.journal.grace) = (Some(declaration), grace.map(to_millis));
+    }
+
+    pub(crate) fn wrong_clock(&self) -> Option<&WrongClock> {
+        self.journal.clock.as_ref()
+    }
+
+    pub(crate) fn set_wrong_clock(&mut self, clock: Option<WrongClock>) {
+        self.journal.clock = clock;
+    }
+
+    pub(crate) fn command_difference(&self) -> Option<&CommandDifference> {
+        self.journal.command_difference.as_ref()
+    }
+
+    pub(crate) fn set_command_difference(&mut self, difference: Option<CommandDifference>) {
+        self.journal.command_difference = difference;
+    }
+
+    /// Returns whether the scheduler goes by the `CRON_TZ` that it passes on, once a start has shown that.
+    pub(crate) fn is_cron_tz_obeyed(&self) -> Option<bool> {
+        self.repeats.is_cron_tz_obeyed
+    }
+
+    pub(crate) fn set_cron_tz_obeyed(&mut self, is_obeyed: bool) {
+        self.repeats.is_cron_tz_obeyed = Some(is_obeyed);
+    }
+
+    pub(crate) fn last_gap(&self) -> Option<Missed> {
+        self.journal.missed
+    }
+
+    /// Returns the first and the last due time of each gap that is still known, the oldest first.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = (StoreTime, StoreTime)> {
+        let last = self.journal.missed.map(|gap| (gap.first, gap.last));
+        self.journal.gaps.iter().copied().chain(last)
+    }
+
+    /// Returns the last gap and the others after the due time `known`, unless some may be forgotten.
+    pub(crate) fn gaps_after(&self, known: StoreTime) -> Option<Vec<(StoreTime, StoreTime)>> {
+        let earlier = self.journal.gaps.iter().copied();
+        let mut gaps = Vec::from_iter(earlier.filter(|(_first, last)| *last > known));
+        let is_complete = gaps.len() < GAPS_MAX;
+        gaps.extend(self.journal.missed.map(|gap| (gap.first, gap.last)));
+        is_complete.then_some(gaps)
+    }
+
+    /// Records a new gap. Of the previous gap, only the first and the last due time are kept.
+    pub(crate) fn add_gap(&mut self, mut gap: Missed) {
+        gap.total = gap.count;
+        if let Some(previous) = self.journal.missed {
+            gap.total = gap.count.saturating_add(previous.total);
+            self.journal.gaps.push((previous.first, previous.last));
+            keep_last(&mut self.journal.gaps, GAPS_MAX);
+        }
+        self.journal.missed = Some(gap);
+    }
+}
+
+/// Records that somebody has been notified of the gap that ends with the due time `last`.
+pub(crate) fn mark_gap_notified(rows: &mut Rows, last: StoreTime, now: Now) {
+    JobRecords::update(rows, now, |records| {
+        if let Some(gap) = &mut records.journal.missed {
+            gap.is_notified |= gap.last == last;
+        }
+    });
+}

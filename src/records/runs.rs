@@ -1,0 +1,283 @@
+//! What the records say about a job's last runs, and how the beginning and the end of a run change them.
+//! One run is spread over the journal, the note and the repeats, each of which other versions write too.
+
+use std::time::Duration;
+
+use super::job_identity::JobIdentity;
+use super::job_records::JobRecords;
+use super::journal::RunRecord;
+use super::ledger::Ledger;
+use super::repeats::{BegunRun, Restart};
+use super::stamp::Stamp;
+use crate::lock::rules::Rows;
+use crate::lock::{Entry, Key, Now, Token, to_millis};
+use crate::system::moment::{HostTime, StoreTime};
+
+/// The statuses of a command that cannot be executed, or is not found.
+const NOT_EXECUTED: [Option<u8>; 2] = [Some(126), Some(127)];
+
+/// A run of a scheduled job.
+#[derive(Clone, Debug)]
+pub(crate) struct Run {
+    pub due: HostTime,
+    /// When the run's dblock was started.
+    pub started: HostTime,
+    pub token: Token,
+    pub job: JobIdentity,
+    pub is_manual: bool,
+    /// `false` if the run had the lock, but is known not to have started its job.
+    pub had_job: bool,
+    pub end: RunEnd,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RunEnd {
+    /// The run is in progress, or its host has died. Only the key's leases show which.
+    Unrecorded,
+    /// The run has recorded an interruption, or a later start has found the run dead.
+    Interrupted,
+    /// The run was interrupted, but counts as ended: a person started it, or a version before 0.2.3.
+    Stopped,
+    /// The job has succeeded or failed, or was never started.
+    Finished,
+}
+
+impl RunEnd {
+    /// Returns whether the run is out of the count of interruptions, which `--tries` limits.
+    pub(crate) fn is_closed(self) -> bool {
+        matches!(self, Self::Stopped | Self::Finished)
+    }
+}
+
+/// What has become of the job of a start that had the lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Course {
+    /// The job has had a result of its own, or a person has ended it from the keyboard.
+    Finished,
+    /// dblock was asked to stop, or has lost the lease.
+    Interrupted,
+    NeverBegan,
+}
+
+/// How the runs for the latest due time that a host has tried have ended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TriedDue {
+    pub stamp: Stamp,
+    /// Whether a run has succeeded, or a person has resolved the due time.
+    pub is_settled: bool,
+    /// How many failures have used up a try.
+    pub failures: u16,
+    /// Whether the last run came from a host whose clock was ahead.
+    pub ran_ahead_of_time: bool,
+}
+
+/// The end of an unsuccessful run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Failure<'a> {
+    pub at: StoreTime,
+    pub host: Option<&'a str>,
+    pub exit: Option<u8>,
+}
+
+impl JobRecords {
+    /// Returns the last run that has begun. Versions before 0.2.1 record no beginning.
+    pub(crate) fn last_run(&self) -> Option<Run> {
+        let (run, note) = (self.journal.run.as_ref()?, &self.note);
+        let is_in_note = note.token == run.token;
+        // Before 0.2.3, an interruption is recorded as an end that has used up no try.
+        let has_no_result =
+            run.ended && is_in_note && !note.attended && !note.done && note.failures == 0;
+        let was_not_executed = has_no_result && NOT_EXECUTED.contains(&note.exit);
+        let had_job = run.token != self.repeats.unstarted && !was_not_executed;
+        let end = match run.ended {
+            false if is_in_note => RunEnd::Interrupted,
+            false => RunEnd::Unrecorded,
+            true if had_job && (has_no_result || run.token == self.repeats.stopped) => {
+                RunEnd::Stopped
+            }
+            true => RunEnd::Finished,
+        };
+        Some(Run {
+            due: run.due,
+            started: run.started,
+            token: Token(run.token),
+            job: run.job.clone(),
+            is_manual: run.manual,
+            had_job,
+            end,
+        })
+    }
+
+    pub(crate) fn last_tried_due(&self) -> Option<TriedDue> {
+        let wrong_clock = self.journal.clock.as_ref();
+        Some(TriedDue {
+            stamp: self.note.due?,
+            is_settled: self.note.done,
+            failures: self.note.failures,
+            ran_ahead_of_time: wrong_clock.is_some_and(|clock| clock.token == self.note.token),
+        })
+    }
+
+    /// Returns the token of the last scheduled run that has ended, or 0.
+    pub(crate) fn last_ended(&self) -> Token {
+        Token(self.note.token)
+    }
+
+    /// Returns whether the run with this token is the last that has ended, and a person has started it.
+    pub(crate) fn was_manual(&self, token: Token) -> bool {
+        self.last_ended() == token && self.note.attended
+    }
+
+    /// Returns the length of the last success, which counts as the usual duration unless there is a history.
+    pub(crate) fn last_duration(&self) -> Option<Duration> {
+        self.note.took.map(Duration::from_millis)
+    }
+
+    /// Returns the end of the last run, if that run has failed.
+    pub(crate) fn last_failure(&self) -> Option<Failure<'_>> {
+        let at = if self.was_ever_settled() {
+            // A success without `--every` leaves an earlier failure in the note.
+            self.note.failed_at.filter(|at| *at >= self.since)?
+        } else if self.is_new() {
+            return None;
+        } else {
+            // Version 0.1 writes no note, and makes the row when the first run fails.
+            self.note.failed_at.unwrap_or(self.since)
+        };
+        let (host, exit) = (self.note.on.as_deref(), self.note.exit);
+        Some(Failure { at, host, exit })
+    }
+
+    /// Returns the last runs with `--at-most-once`, the oldest first.
+    pub(crate) fn only_runs(&self) -> &[BegunRun] {
+        &self.repeats.begun
+    }
+
+    /// Records a run with `--at-most-once` before its job begins.
+    pub(crate) fn add_only_run(&mut self, run: BegunRun) {
+        if !self.repeats.begun.iter().any(|it| it.start == run.start) {
+            self.repeats.begun.push(run);
+        }
+    }
+
+    /// Records whether the line of the scheduler's last run had `--tries` or `--at-most-once`.
+    pub(crate) fn set_limits_starts(&mut self, is_limited: bool) {
+        self.repeats.is_limited = is_limited;
+    }
+
+    /// Records that a run begins, so that the run is known even if it takes its host down.
+    pub(crate) fn begin_run(&mut self, run: Run, is_ahead_of_time: bool) {
+        if is_ahead_of_time && let Some(clock) = &mut self.journal.clock {
+            clock.token = run.token.0;
+        }
+        self.journal.run = Some(RunRecord {
+            due: run.due,
+            started: run.started,
+            token: run.token.0,
+            job: run.job,
+            manual: run.is_manual,
+            ended: run.end.is_closed(),
+        });
+    }
+
+    /// Makes a due time the [last tried one](Self::last_tried_due), before its first run ends.
+    pub(crate) fn try_due(&mut self, stamp: Stamp) {
+        (self.note.due, self.note.done, self.note.failures) = (Some(stamp), false, 0);
+    }
+
+    pub(crate) fn use_up_try(&mut self) {
+        self.note.failures = self.note.failures.saturating_add(1);
+    }
+
+    /// Records the end of a run for the due time `due`. `start` is the id of the run's start.
+    pub(crate) fn finish_run(
+        &mut self,
+        entry: &Entry,
+        due: HostTime,
+        start: i64,
+        is_manual: bool,
+        course: Course,
+        now: StoreTime,
+    ) {
+        let token = entry.grant.token.0;
+        if let Some(run) = self.journal.run.as_mut().filter(|run| run.token == token) {
+            // A person may stop their own runs as often as they like.
+            run.ended = course != Course::Interrupted || is_manual;
+        }
+        match course {
+            Course::NeverBegan => {
+                self.repeats.begun.retain(|run| run.start != start);
+                self.repeats.unstarted = token;
+            }
+            Course::Interrupted if is_manual => self.repeats.stopped = token,
+            Course::Interrupted | Course::Finished => {}
+        }
+        let note = &mut self.note;
+        (note.token, note.attended) = (token, is_manual);
+        if entry.succeeded() {
+            (note.done, note.took) = (true, Some(to_millis(entry.held)));
+            (note.failed_at, note.on, note.exit) = (None, None, None);
+            self.journal.last_due = Some(due);
+        } else {
+            note.set_failure(now, &entry.claimant.host, entry.status);
+        }
+    }
+
+    /// Records the end of a run that could not do so itself.
+    pub(crate) fn finish_dead_run(&mut self, run: &Run, now: StoreTime) {
+        (self.note.token, self.note.attended) = (run.token.0, false);
+        self.note.set_failure(now, &run.job.host, None);
+    }
+
+    /// Returns the last restarts. Before 0.2.3, a restart is recorded only in the journal.
+    pub(crate) fn restarts(&self) -> Vec<Restart> {
+        let mut restarts = self.repeats.restarts.clone();
+        let known = restarts.last().map(|restart| restart.due);
+        let records = self.journal.dues.iter();
+        for record in records.filter(|record| record.deaths > 0 && Some(record.stamp.at) > known) {
+            let due = record.stamp.at;
+            let run = self.journal.run.as_ref().filter(|run| run.due == due);
+            restarts.push(Restart {
+                due,
+                to: run.map(|run| run.job.host.clone()),
+                is_limited: self.repeats.is_limited && !run.is_some_and(|run| run.manual),
+                ..Restart::default()
+            });
+        }
+        restarts.sort_by_key(|restart| restart.due);
+        restarts
+    }
+
+    /// Records that `host` takes over from an interrupted run. A `Restart` by a person is never notified.
+    pub(crate) fn add_restart(
+        &mut self,
+        run: &Run,
+        host: &str,
+        is_manual: bool,
+        limits_starts: bool,
+    ) {
+        let mut restarts = self.restarts();
+        restarts.retain(|earlier| earlier.due != run.due);
+        restarts.push(Restart {
+            due: run.due,
+            from: Some(run.job.host.clone()),
+            to: Some(host.to_owned()),
+            is_limited: !is_manual && (self.repeats.is_limited || limits_starts),
+            notified: Vec::new(),
+        });
+        restarts.sort_by_key(|restart| restart.due);
+        self.repeats.restarts = restarts;
+    }
+}
+
+/// Records that a recipient has been notified of the restarts up to that for the due time `last`.
+pub(crate) fn mark_restarts_notified(rows: &mut Rows, recipient: &Key, last: HostTime, now: Now) {
+    JobRecords::update(rows, now, |records| {
+        records.repeats.restarts = records.restarts();
+        for restart in &mut records.repeats.restarts {
+            if restart.due <= last && restart.is_unsent_to(recipient) {
+                restart.notified.push(Ledger::checksum(recipient));
+            }
+        }
+    });
+}

@@ -1,0 +1,92 @@
+//! What settles a due time without a scheduled run: any other success, and `dblock resolve`.
+
+use std::time::Duration;
+
+use super::job_records::JobRecords;
+use super::note::ScheduleNote;
+use super::resolution::Resolution;
+use super::schedule_row::ScheduleRow;
+use super::stamp::Stamp;
+use crate::lock::rules::Rows;
+use crate::lock::{Entry, Now, to_millis};
+use crate::system::moment::{HostTime, StoreTime};
+
+/// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes the
+/// last success. An unscheduled one settles only a due time that a scheduled run has already tried.
+pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
+    let stored_period = ScheduleRow::read(rows).map(|row| {
+        let interval = Resolution::read(&row, rows).and_then(|resolution| resolution.interval);
+        // A failure leaves the resolution in force, and with it the row's shorter period.
+        let interval = interval.filter(|_| entry.succeeded());
+        interval.map_or(row.period(), Duration::from_millis)
+    });
+    let Some(period) = entry.every.or(stored_period) else {
+        return;
+    };
+    let mut row = ScheduleRow::after_run(rows, entry, now);
+    row.set_period(period);
+    let mut note = row.note();
+    // A success after the last scheduled run also satisfies the due time which that run tried.
+    let is_later_run = entry.grant.token.0 > note.token;
+    if entry.succeeded() && is_later_run && note.due.is_some() {
+        note.done = true;
+        row.set_note(note);
+    }
+    row.write(rows);
+}
+
+/// The due time that a person resolves, and why.
+pub(crate) struct Resolved<'a> {
+    pub by: &'a str,
+    pub reason: &'a str,
+    pub due: Stamp,
+    pub is_interval: bool,
+    /// When a success for the due time would have ended.
+    pub since: StoreTime,
+    /// The due time of the last real success.
+    pub last_due: Option<HostTime>,
+}
+
+impl JobRecords {
+    /// Writes a resolution. The journal gets a new revision, so a check-in that overlaps has to be repeated.
+    pub(crate) fn resolve(
+        mut self,
+        resolved: &Resolved<'_>,
+        row: ScheduleRow,
+        rows: &mut Rows,
+        now: Now,
+    ) {
+        let resolution = Resolution {
+            by: resolved.by.to_owned(),
+            reason: resolved.reason.to_owned(),
+            at: now.store_time(),
+            since: Some(resolved.since),
+            interval: resolved.is_interval.then(|| to_millis(self.interval)),
+            success: self.last_success.clone(),
+            last_due: resolved.last_due,
+        };
+        resolution.write(rows, now);
+        let mut row = row.resolved(now);
+        if resolved.is_interval {
+            row.set_period(self.interval_for_earlier_versions(resolved.since, now.store_time()));
+        }
+        self.note = ScheduleNote {
+            token: self.note.token,
+            due: Some(resolved.due),
+            done: true,
+            took: self.note.took,
+            ..ScheduleNote::default()
+        };
+        self.write(row, rows, now);
+    }
+
+    /// Earlier versions count the interval from `now`. With the shorter interval they find the job overdue
+    /// at the same moment as later versions, so that the alerts agree.
+    fn interval_for_earlier_versions(&self, since: StoreTime, now: StoreTime) -> Duration {
+        let interval = match self.grace() {
+            Some(_) => (since + self.interval).since(now),
+            None => (since + self.interval * 5 / 4).since(now) * 4 / 5,
+        };
+        interval.max(Duration::from_secs(1))
+    }
+}

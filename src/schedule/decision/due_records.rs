@@ -1,0 +1,115 @@
+//! Which of a job's records belong to the due time of a start.
+
+use super::due::Due;
+use super::job::ScheduledJob;
+use crate::lock::Token;
+use crate::records::journal::DueRecord;
+use crate::records::{JobRecords, Run, TriedDue};
+
+impl DueRecord {
+    /// Returns whether this is the record of a start's due time. What a fast clock has done ahead
+    /// of time does not count for a host whose clock is right.
+    fn belongs_to(&self, due: &Due) -> bool {
+        let is_ahead_of_time = self.skew > 0 && due.admission.skew == 0;
+        due.matches(self.stamp) && !is_ahead_of_time
+    }
+}
+
+impl JobRecords {
+    /// Returns the record of a start's due time.
+    pub(in crate::schedule) fn record(&self, due: &Due) -> Option<&DueRecord> {
+        self.position(due).map(|index| &self.due_times()[index])
+    }
+
+    /// Returns the record of a start's due time, and adds it if this start is the first.
+    pub(in crate::schedule) fn record_or_add(&mut self, due: &Due) -> &mut DueRecord {
+        let index = self.position(due).unwrap_or_else(|| {
+            let (skew, is_manual) = (due.admission.skew, due.trigger.is_manual());
+            let record = DueRecord::new(due.stamp(), due.host(), due.started, skew, is_manual);
+            self.due_times_mut().push(record);
+            self.due_times().len() - 1
+        });
+        &mut self.due_times_mut()[index]
+    }
+
+    pub(in crate::schedule) fn position(&self, due: &Due) -> Option<usize> {
+        self.due_times().iter().rposition(|it| it.belongs_to(due))
+    }
+
+    /// Returns the last run, if it was for the due time of a start.
+    pub(in crate::schedule) fn run_for(&self, due: &Due) -> Option<Run> {
+        let due_time = self.record(due)?.stamp.at;
+        self.last_run().filter(|run| run.due == due_time)
+    }
+
+    /// Returns whether the run with this token has been recorded, or a later one. A call may be
+    /// repeated, or arrive late.
+    pub(in crate::schedule) fn has_begun(&self, due: &Due, token: Token) -> bool {
+        self.run_for(due).is_some_and(|run| token <= run.token)
+    }
+
+    /// Keeps a start's grace and the offset of its zone. Another host needs both to know when the
+    /// job is overdue.
+    pub(in crate::schedule) fn follow_line_of(&mut self, due: &Due) {
+        let offset = due.calendar().and_then(|it| it.nameless_offset(due.next));
+        self.set_grace_and_offset(due.policy.grace, offset);
+    }
+}
+
+impl ScheduledJob {
+    /// Returns how the runs for a start's due time have ended, if that is the last one that was tried.
+    pub(in crate::schedule) fn tried(&self, due: &Due) -> Option<TriedDue> {
+        let tried = self.records.last_tried_due()?;
+        // What a fast clock has run ahead of time does not count for a host whose clock is right.
+        let counts = !tried.ran_ahead_of_time || due.admission.skew != 0;
+        (counts && due.is_covered_by(tried.stamp, self.now)).then_some(tried)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{at, hourly, skew_of, start, without_starts};
+
+    #[test]
+    fn starts_for_one_due_time_share_the_record_of_the_first() {
+        let mut records = without_starts().records;
+        records.record_or_add(&start("web-1", "report", 61));
+        let record = records.record_or_add(&start("web-2", "report", 62));
+        assert_eq!(record.host, "web-1");
+        assert_eq!(record.started(), at(61));
+        assert_eq!(records.record(&hourly(120)), None);
+    }
+
+    #[test]
+    fn a_record_by_a_fast_clock_does_not_count_for_a_right_one() {
+        let mut fast = hourly(120);
+        fast.admission.skew = skew_of(60);
+        let mut records = without_starts().records;
+        records.record_or_add(&fast);
+        assert!(records.record(&fast).is_some());
+        assert_eq!(records.record(&hourly(120)), None);
+    }
+
+    #[test]
+    fn a_run_that_never_ended_is_an_interruption_once_another_begins() {
+        let [mut first, mut second] = ["web-1", "web-2"].map(|host| start(host, "report", 60));
+        let mut job = without_starts();
+        job.begin_run(&mut first, Token(1));
+        assert_eq!(job.runs_without_result(&first), 0);
+        assert_eq!(job.runs_without_result(&second), 1);
+        job.begin_run(&mut second, Token(2));
+        assert_eq!(job.records.due_times()[0].earlier_interruptions(), 1);
+    }
+
+    #[test]
+    fn a_repeated_or_late_call_begins_no_run() {
+        let mut job = without_starts();
+        for (host, token) in [("web-2", 2), ("web-2", 2), ("web-1", 1)] {
+            job.begin_run(&mut start(host, "report", 60), Token(token));
+            let run = job.records.last_run().expect("a run");
+            assert_eq!((&*run.job.host, run.token), ("web-2", Token(2)));
+            assert_eq!(job.records.due_times()[0].earlier_interruptions(), 0);
+        }
+    }
+}
