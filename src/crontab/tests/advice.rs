@@ -185,7 +185,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB && curl https://a >/new            =>
         JOB && wget --post-file=/d https://a   =>"#;
     for (command, words) in cases(table) {
-        // The comment has upkeep converted too.
+        // The comment has host-local jobs converted too.
         let text = format!(
             "# dblock: --tries 1\n0 2 * * * {}",
             command.replace("JOB", "/opt/job")

@@ -1,8 +1,9 @@
 //! Walks through one shell script, and makes each construct around its main program keep the status.
 
+use super::cause::{Cause, Obstacle};
+use super::hook;
 use super::names::{first_program, last_program, main_program, name_of_work};
 use super::pipefail::{program_that_would_fail, shell_with_pipefail};
-use super::{Cause, Obstacle, hook};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Parts, Role, position_of_job, role_of_step};

@@ -1,0 +1,29 @@
+//! What can be wrong with the status of a command, and why it may have to stay so.
+
+/// One reason why the status of a command is not its job's. The names are those of programs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Cause {
+    /// The status of a later command replaces it, after a pipe or `;`.
+    Replaced { job: String, by: String },
+    /// The same after `||`. That is right if the first command is only a check.
+    Handled { job: String, by: String },
+    /// The shell does not wait for the job.
+    Background { job: String },
+    /// The same, because dash reads `&>` as `&` and `>`.
+    RedirectionOfBash { job: String },
+    /// A finished job counts as failed if the request after it fails.
+    Ping { job: String, by: String },
+}
+
+/// What keeps dblock from writing a better command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Obstacle {
+    /// With `pipefail`, this program would make a good run fail.
+    FailsUnderPipefail(String),
+    /// Another of its programs may be the job, or a test decides whether the job runs.
+    UnclearJob,
+    /// Several commands run at the same time.
+    Parallel,
+    /// The quoting or the operators allow no change that is certain to keep the meaning.
+    TooIntricate,
+}
