@@ -24,7 +24,7 @@ const LATE_ENTRY: Duration = Duration::from_secs(600);
 #[serde(default)]
 pub(crate) struct HostMemory {
     /// When the line last found that its recipient knew everything.
-    pub last_report: Option<StoreTime>,
+    pub(super) last_report: Option<StoreTime>,
     /// Until when all jobs that the line watches were blocked, when it last looked.
     pub(super) maintenance_end: Option<HostTime>,
     /// Whether the present outage has been sent only as a part of that maintenance.

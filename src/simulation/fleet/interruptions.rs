@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::alert::{HostMemory, Notification, Plan, Reading, Round, StoredLedger};
+use super::alert_host::{AlertHost, Delivery};
+use crate::alert::Notification;
 use crate::health::{AlertSeverity, Overview};
 use crate::lease::call::Call;
 use crate::lock::{
-    Claimant, End, Ending, Entry, Grant, Key, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,
+    Claimant, End, Ending, Entry, Grant, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,
 };
-use crate::records::{self, JobIdentity, Ledger};
+use crate::records::JobIdentity;
 use crate::schedule::{CheckIn, CheckedIn, Course, Due, Every, Stage};
 use crate::simulation::setting;
 use crate::simulation::world::key;
@@ -75,7 +76,7 @@ struct Fleet {
     /// How many of the four hosts have version 0.2.2.
     old_hosts: usize,
     memory: Memory,
-    ledger: Ledger,
+    alert_host: AlertHost,
     /// Whether the recipient has had a critical message, and no recovery since.
     has_incident: bool,
     night: Night,
@@ -95,7 +96,7 @@ fn each_due_time_has_one_success_or_a_message() {
                 limit,
                 old_hosts,
                 memory: Memory::default(),
-                ledger: Ledger::default(),
+                alert_host: AlertHost::new("recipient"),
                 has_incident: false,
                 night: Night::default(),
             };
@@ -288,33 +289,16 @@ impl Fleet {
         };
         overview.judge();
         crate::simulation::recording::record_diagnoses(&overview);
-        let recipient = Key::from_store("receiver".into());
-        let mut stored = StoredLedger::of(&[], now.store_time());
-        stored.ledger = self.ledger.clone();
-        let mut round = Round::new(recipient.clone(), HostMemory::default(), None);
-        let reading = Reading::Keys {
-            overview: &overview,
-            stored,
-            in_use: &[],
+        let mut receive = |notification: &Notification| {
+            self.night.is_restart_sent |= matches!(notification, Notification::Restarted { .. });
+            self.has_incident |= notification.severity() == AlertSeverity::Critical;
+            self.has_incident &= !matches!(notification, Notification::Recovered { .. });
         };
-        let Plan::Changes(changes) = round.plan(reading, overview.now) else {
-            panic!("the store answers");
-        };
-        for update in changes.updates {
-            crate::simulation::recording::record_message(std::slice::from_ref(&update));
-            for notification in &update.notifications {
-                self.night.is_restart_sent |=
-                    matches!(notification, Notification::Restarted { .. });
-                self.has_incident |= notification.severity() == AlertSeverity::Critical;
-                self.has_incident &= !matches!(notification, Notification::Recovered { .. });
-            }
-            if let Some(last) = update.last_restart {
-                let mark = |rows: &mut _, now| {
-                    records::mark_restarts_notified(rows, &recipient, last, now)
-                };
-                store.amend(&key(), &mark).expect("a store");
-            }
-            self.ledger.update([(&update.key, &update.entry)]);
-        }
+        self.alert_host.play_round(
+            &mut self.memory,
+            Some(&overview),
+            Delivery::Succeeds,
+            &mut receive,
+        );
     }
 }

@@ -10,8 +10,10 @@
 //! | `play.rs` | starts, runs and checks in virtual time |
 //! | `oracle.rs` | what has to be true afterwards |
 //! | `interruptions.rs` | shutdowns, crashes and outages under `--tries` and `--at-most-once`, beside older hosts |
-//! | `alerts/` | a month of failures, blocks and outages, judged by what receivers of alerts hear |
+//! | `alert_host.rs` | a host that plays rounds of `dblock alert` |
+//! | `alerts/` | a month of failures, blocks and outages, judged by what recipients of alerts get |
 
+mod alert_host;
 mod alerts;
 mod command;
 mod host;

@@ -5,11 +5,12 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::plan::{DAY, Incident, Mishap, Plan};
-use super::recipient::{Recipient, Version};
+use super::recipient::Recipient;
 use crate::health::{Overview, Past, RUNS};
 use crate::lease::call::Call;
 use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Request, Terms, Ttl, millis};
 use crate::schedule::{self, CheckIn, CheckedIn, Due, Every, Stage};
+use crate::simulation::fleet::alert_host::Delivery;
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Acquired, Revive, RunContext, Store};
@@ -66,10 +67,10 @@ pub(super) fn play(plan: &Plan) -> Outcome {
         outcome: Outcome {
             lost: Vec::new(),
             mail: Vec::new(),
-            current: Recipient::default(),
-            unreliable: Recipient::default(),
-            earlier: Recipient::default(),
-            mixed: Recipient::default(),
+            current: Recipient::new("current"),
+            unreliable: Recipient::new("unreliable"),
+            earlier: Recipient::new("earlier"),
+            mixed: Recipient::new("mixed"),
         },
     };
     for minute in 0..plan.minutes {
@@ -111,19 +112,12 @@ impl Player<'_> {
         let is_store_unavailable =
             incident.is_some_and(|it| it.mishap == Mishap::StoreIsUnavailable);
         if minute.is_multiple_of(ALERT_EVERY) && is_store_unavailable {
-            let Outcome {
-                current,
-                unreliable,
-                mixed,
-                ..
-            } = &mut self.outcome;
-            for recipient in [current, unreliable, mixed] {
-                recipient.miss_store(HostTime::from_unix_millis(time(minute, 0)));
-            }
+            self.alert(None, minute);
         } else if minute.is_multiple_of(ALERT_EVERY) {
             let second = if self.plan.alert_meets_job { 2 } else { 30 };
             self.advance_to(time(minute, second));
-            self.alert(minute);
+            let overview = self.read_overview();
+            self.alert(Some(&overview), minute);
         }
     }
 
@@ -286,31 +280,32 @@ impl Player<'_> {
         self.history.push(entry);
     }
 
-    fn alert(&mut self, minute: u32) {
-        let overview = self.survey();
-        let now = self.memory.now;
+    fn alert(&mut self, overview: Option<&Overview>, minute: u32) {
+        use Delivery::{Fails, IsOvertaken, Succeeds};
+        let is_current_first = overview.is_none() || self.rng.bool();
+        let is_down = Recipient::is_down_at(minute);
         let outcome = &mut self.outcome;
-        outcome
-            .current
-            .alert(Version::Current, &overview, minute, now);
-        outcome
-            .earlier
-            .alert(Version::Earlier, &overview, minute, now);
-        let either = if self.rng.bool() {
-            Version::Current
-        } else {
-            Version::Earlier
-        };
-        outcome.mixed.alert(either, &overview, minute, now);
-        let version = if Recipient::is_down_at(minute) {
-            Version::CurrentButFails
-        } else {
-            Version::Current
-        };
-        outcome.unreliable.alert(version, &overview, minute, now);
+        for (recipient, delivery) in [
+            (&mut outcome.current, Succeeds),
+            (&mut outcome.earlier, IsOvertaken),
+            (
+                &mut outcome.mixed,
+                if is_current_first {
+                    Succeeds
+                } else {
+                    IsOvertaken
+                },
+            ),
+            (
+                &mut outcome.unreliable,
+                if is_down { Fails } else { Succeeds },
+            ),
+        ] {
+            recipient.alert(&mut self.memory, overview, delivery, minute);
+        }
     }
 
-    fn survey(&mut self) -> Overview {
+    fn read_overview(&mut self) -> Overview {
         let rows = self.store().holders(None).expect("rows");
         let schedules = self.store().logbooks(None).expect("schedules");
         let mut overview = Overview::of_lock_table(rows, schedules);

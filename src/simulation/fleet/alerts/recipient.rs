@@ -3,29 +3,15 @@
 use super::earlier;
 use super::message::{Event, Message};
 use super::plan::HOUR;
-use crate::alert::{HostMemory, Notification, Plan, Reading, Round, StoredLedger};
+use crate::alert::Notification;
 use crate::health::{AlertSeverity, Overview};
-use crate::lock::rules::Rows;
-use crate::lock::{Key, Now};
-use crate::records::Ledger;
+use crate::simulation::fleet::alert_host::{AlertHost, Delivery};
 use crate::simulation::world::key;
-use crate::system::moment::HostTime;
+use crate::store::memory::Memory;
 
-/// The dblock of the host that gets the ledger's lock.
-#[derive(Clone, Copy)]
-pub(super) enum Version {
-    Current,
-    /// Its command exits with an error, and has passed nothing on.
-    CurrentButFails,
-    Earlier,
-}
-
-#[derive(Default)]
 pub(super) struct Recipient {
-    rows: Rows,
-    /// The files of its host with the current version.
-    memory: HostMemory,
-    down_since: Option<HostTime>,
+    /// Its host with the current version. A host of 0.2.1 may overtake that one.
+    host: AlertHost,
     pub messages: Vec<Message>,
 }
 
@@ -37,63 +23,40 @@ impl Recipient {
         minute % (17 * HOUR) < Self::DOWN_FOR
     }
 
-    /// Notes a start that cannot reach the store.
-    pub(super) fn miss_store(&mut self, now: HostTime) {
-        self.down_since.get_or_insert(now);
+    pub(super) fn new(name: &str) -> Self {
+        Self {
+            host: AlertHost::new(name),
+            messages: Vec::new(),
+        }
     }
 
-    pub(super) fn alert(&mut self, version: Version, overview: &Overview, minute: u32, now: Now) {
-        let own_key = Key::from_store("receiver".into());
-        let mut ledger = Ledger::read(std::slice::from_ref(&self.rows));
-        let mut known = ledger.entries();
-        // Also if the other host gets the lock, this one has started.
-        let time = now.store_time();
-        let mut round = Round::new(own_key.clone(), self.memory.clone(), self.down_since.take());
-        let stored = StoredLedger::of(std::slice::from_ref(&self.rows), time);
-        let Plan::Changes(mut changes) = round.plan(
-            Reading::Keys {
-                overview,
-                stored,
-                in_use: &[],
-            },
-            overview.now,
-        ) else {
-            panic!("the store answers");
-        };
-        self.memory = round.memory;
-        self.memory.last_report = Some(time);
-        let (entry, events, severity) = match version {
-            Version::Current | Version::CurrentButFails => {
-                let Some(update) = changes.updates.pop() else {
-                    return;
-                };
-                crate::simulation::recording::record_message(std::slice::from_ref(&update));
-                let events = Vec::from_iter(update.notifications.iter().map(event_of));
-                let severity = update
-                    .notifications
-                    .iter()
-                    .map(Notification::severity)
-                    .max();
-                match (version, update.entry_meanwhile) {
-                    (Version::CurrentButFails, Some(entry)) => (entry, Vec::new(), None),
-                    (Version::CurrentButFails, None) if !events.is_empty() => return,
-                    _ => (update.entry, events, severity),
-                }
-            }
-            Version::Earlier => {
-                let entry = known.remove(&key()).unwrap_or_default();
-                let (entry, events) = earlier::alert(overview, entry, now.store_time());
-                (entry, events, None)
-            }
-        };
-        let slots = Vec::from_iter(ledger.update([(&key(), &entry)]));
-        ledger.write(&own_key, &slots, &mut self.rows, now);
-        crate::simulation::recording::record_rows(&self.rows);
+    pub(super) fn alert(
+        &mut self,
+        store: &mut Memory,
+        overview: Option<&Overview>,
+        delivery: Delivery,
+        minute: u32,
+    ) {
+        let (mut events, mut severity) = (Vec::new(), AlertSeverity::Info);
+        self.host
+            .play_round(store, overview, delivery, &mut |notification| {
+                events.push(event_of(notification));
+                severity = severity.max(notification.severity());
+            });
+        if let (Some(overview), Delivery::IsOvertaken) = (overview, delivery) {
+            let (mut ledger, own_key) = (self.host.read_ledger(store).ledger, &self.host.recipient);
+            let mut entry = ledger.entries().remove(&key()).unwrap_or_default();
+            (entry, events) = earlier::alert(overview, entry, store.now.store_time());
+            severity = AlertSeverity::Critical;
+            let slots = Vec::from_iter(ledger.update([(&key(), &entry)]));
+            let rows = store.keys.entry(own_key.clone()).or_default();
+            ledger.write(own_key, &slots, rows, store.now);
+        }
         if !events.is_empty() {
             self.messages.push(Message {
                 minute,
                 events,
-                severity: severity.unwrap_or(AlertSeverity::Critical),
+                severity,
             });
         }
     }
