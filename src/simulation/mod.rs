@@ -23,7 +23,6 @@ mod fleet;
 mod network;
 mod process;
 mod promises;
-pub(crate) mod recording;
 mod run;
 mod scenario;
 mod world;
@@ -96,7 +95,6 @@ fn try_seeds(scenario: fn(Dice) -> World, usually: u64) {
     for seed in first..first + count {
         let mut world = scenario(Dice::seeded(seed));
         while world.step() {}
-        recording::finish(seed);
         jobs += world.runs.iter().filter(|run| run.job.is_some()).count();
         if let Some(broken) = world.broken {
             failures.entry(broken).or_insert(seed);

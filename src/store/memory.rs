@@ -48,10 +48,7 @@ pub struct MemoryStore<A>(pub A);
 
 impl Memory {
     fn apply<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now) -> T) -> Result<T> {
-        let result = rule(self.keys.entry(key.clone()).or_default(), self.now);
-        #[cfg(test)]
-        crate::simulation::recording::record_rows(&self.keys[key]);
-        Ok(result)
+        Ok(rule(self.keys.entry(key.clone()).or_default(), self.now))
     }
 
     fn read<T>(&self, key: Option<&Key>, view: fn(Row, Now) -> Option<T>) -> Vec<T> {

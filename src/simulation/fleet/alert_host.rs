@@ -109,7 +109,6 @@ impl Effects for Io<'_> {
             Report::StoreDown(_) => (true, &[][..]),
             Report::Changes(store_up, updates) => (store_up.is_some(), *updates),
         };
-        crate::simulation::recording::record_message(updates);
         let notifications = Vec::from_iter(updates.iter().flat_map(|it| &it.notifications));
         let is_empty = notifications.is_empty() && !is_about_store;
         ensure!(

@@ -10,7 +10,7 @@ use crate::alert::Notification;
 use crate::health::{AlertSeverity, Overview};
 use crate::lease::call::Call;
 use crate::lock::{
-    Claimant, End, Ending, Entry, Grant, Kind, Now, REPEATS_SLOT, Request, Terms, Ttl,
+    Claimant, End, Ending, Entry, Grant, Kind, Now, Owner, REPEATS_SLOT, Request, Terms, Ttl,
 };
 use crate::records::JobIdentity;
 use crate::schedule::{CheckIn, CheckedIn, Course, Due, Every, Stage};
@@ -110,7 +110,6 @@ fn each_due_time_has_one_success_or_a_message() {
                 }
                 restarts += usize::from(fleet.night.is_restart_sent);
             }
-            crate::simulation::recording::finish(seed);
         }
     }
     println!("{restarts} restarts were sent");
@@ -220,7 +219,6 @@ impl Fleet {
         let due = self.check_in(is_old, due, Stage::Arriving).due;
         let grant = self.acquire(&who);
         let answer = self.check_in(is_old, due, Stage::Granted(grant.token));
-        crate::simulation::recording::record(&format!("{:?}", answer.skip_reason));
         if answer.skip_reason.is_some() {
             let released = self.call(is_old, |store| store.release(&grant, End::Dropped, None));
             return released.map(drop).expect("a release");
@@ -246,7 +244,7 @@ impl Fleet {
             slot: 0,
             ttl: Ttl::new(Duration::from_secs(30)).expect("a TTL"),
             terms: Terms::default(),
-            owner: crate::simulation::recording::next_owner(),
+            owner: Owner::generate(),
             former: Vec::new(),
             yields: false,
             kind: Kind::Run,
@@ -288,7 +286,6 @@ impl Fleet {
             ..Overview::default()
         };
         overview.judge();
-        crate::simulation::recording::record_diagnoses(&overview);
         let mut receive = |notification: &Notification| {
             self.night.is_restart_sent |= matches!(notification, Notification::Restarted { .. });
             self.has_incident |= notification.severity() == AlertSeverity::Critical;

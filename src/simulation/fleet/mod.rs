@@ -57,7 +57,6 @@ fn try_fleets(mistakes: &[Option<Mistake>], count: u64) {
         for seed in first_seed..first_seed + count {
             let story = Story::new(mistake, most_hosts, fastrand::Rng::with_seed(seed));
             let verdict = oracle::judge(&story, &play::play(&story));
-            crate::simulation::recording::finish(seed);
             tally.add(&story, &verdict);
             total.add(&story, &verdict);
             for (rule, detail) in verdict.violations {

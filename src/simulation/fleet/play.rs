@@ -163,7 +163,6 @@ impl Player<'_> {
     }
 
     fn print(&mut self, line: String) {
-        crate::simulation::recording::record(&line);
         let now = self.now();
         if line.contains(SUSPICION) {
             self.record.suspicions.push((now, line));
@@ -197,7 +196,6 @@ impl Player<'_> {
             }
         }
         overview.judge();
-        crate::simulation::recording::record_diagnoses(&overview);
         let mut result = CheckResult::default();
         result.add_troubles(&overview, None);
         if let Some(diagnosis) = overview.diagnoses.get(&key()) {

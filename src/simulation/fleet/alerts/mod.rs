@@ -29,8 +29,6 @@ fn each_trouble_has_one_beginning_and_one_end() {
         let outcome = play::play(&plan);
         let broken = oracle::judge(&plan, &outcome).into_iter();
         violations.extend(broken.map(|rule| format!("seed {seed}: {rule}")));
-        crate::simulation::recording::record(&outcome.mail);
-        crate::simulation::recording::finish(seed);
         months += 1;
         incidents += plan.incidents.len();
         for (sum, recipient) in
@@ -61,7 +59,6 @@ fn messages_of_a_week(title: &str, plan: Plan, mishap: Mishap, minutes: u32) -> 
     };
     let outcome = play::play(&plan);
     assert_eq!(oracle::judge(&plan, &outcome), [""; 0], "{title}");
-    crate::simulation::recording::finish(0);
     let [before, after] = [outcome.earlier, outcome.current].map(|it| it.messages.len());
     println!("{title}: {before} messages by 0.2.1, {after} by this version");
     after

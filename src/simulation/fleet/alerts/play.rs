@@ -8,7 +8,9 @@ use super::plan::{DAY, Incident, Mishap, Plan};
 use super::recipient::Recipient;
 use crate::health::{Overview, Past, RUNS};
 use crate::lease::call::Call;
-use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Request, Terms, Ttl, millis};
+use crate::lock::{
+    Claimant, End, Ending, Entry, Grant, Kind, Now, Owner, Request, Terms, Ttl, millis,
+};
 use crate::schedule::{self, CheckIn, CheckedIn, Due, Every, Stage};
 use crate::simulation::fleet::alert_host::Delivery;
 use crate::simulation::world::key;
@@ -190,7 +192,7 @@ impl Player<'_> {
             slot: 0,
             ttl: ttl(),
             terms: Terms::default(),
-            owner: crate::simulation::recording::next_owner(),
+            owner: Owner::generate(),
             former: Vec::new(),
             yields: false,
             kind: Kind::Run,
@@ -318,7 +320,6 @@ impl Player<'_> {
             overview.pasts.insert(key(), past);
         }
         overview.judge();
-        crate::simulation::recording::record_diagnoses(&overview);
         overview
     }
 }
