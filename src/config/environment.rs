@@ -12,6 +12,7 @@ use super::layer::Layer;
 use super::sourced::{ConfigError, not_utf8};
 use crate::schedule::named_zone;
 use crate::store::Field;
+use crate::system::clock;
 
 /// A snapshot of the environment. It has no `Debug`, because it may contain passwords.
 #[derive(Clone, Default)]
@@ -97,7 +98,7 @@ pub(super) fn variable(name: &str) -> Option<OsString> {
 /// `CRON_TZ` and `TZ` that it passes on.
 pub(crate) fn cron_zones() -> Vec<TimeZone> {
     let mut zones = Vec::from_iter(cron_tz().and_then(|name| named_zone(&name)));
-    zones.push(TimeZone::system());
+    zones.push(clock::zone());
     if variable("TZ").is_some() {
         zones.extend(zone_of_host());
     }

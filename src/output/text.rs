@@ -3,7 +3,6 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 
 use crate::system::clock;
@@ -62,7 +61,7 @@ fn at_clock(at: impl AnyTime, now: impl AnyTime, with_zone: bool) -> String {
 /// Returns a time in the reader's zone.
 pub(crate) fn zoned(at: impl AnyTime) -> Option<ZonedDateTime> {
     let at = Timestamp::from_millisecond(at.to_unix_millis()).ok()?;
-    Some(at.to_zoned_datetime(TimeZone::system()))
+    Some(at.to_zoned_datetime(clock::zone()))
 }
 
 /// Returns the name of the reader's time zone at a time, such as `CET`.

@@ -91,7 +91,12 @@ pub(crate) fn host_time() -> HostTime {
 /// Returns [`time_of_day`] in this host's zone.
 pub(crate) fn local_time() -> ZonedDateTime {
     let now = Timestamp::from_millisecond(time_of_day()).unwrap_or(Timestamp::MAX);
-    now.to_zoned_datetime(TimeZone::system())
+    now.to_zoned_datetime(zone())
+}
+
+/// Returns this process's time zone.
+pub(crate) fn zone() -> TimeZone {
+    TimeZone::system()
 }
 
 #[expect(clippy::expect_used, reason = "nothing is safe without a clock")]

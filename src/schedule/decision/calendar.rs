@@ -11,6 +11,7 @@ use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
 
+use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment};
 
 /// The last moment of 2023. Any other would do, if it is the same on every host.
@@ -62,7 +63,7 @@ impl Calendar {
     }
 
     pub(crate) fn zone(&self) -> TimeZone {
-        self.zone.clone().unwrap_or_else(TimeZone::system)
+        self.zone.clone().unwrap_or_else(clock::zone)
     }
 
     /// Returns the zone's offset from UTC at a moment, in seconds.

@@ -11,6 +11,7 @@ use jiff::tz::TimeZone;
 use super::calendar::Calendar;
 use super::start::{Admission, RunPolicy, StartIdentity, Trigger};
 use crate::records::{Course, Stamp};
+use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
 /// A start is near its due time for this long, which allows for a line that sleeps first. Any two
@@ -239,7 +240,7 @@ impl Due {
     pub(crate) fn format(&self, moment: HostTime) -> Option<String> {
         let zone = self
             .calendar()
-            .map_or_else(TimeZone::system, Calendar::zone);
+            .map_or_else(clock::zone, Calendar::zone);
         let moment = Timestamp::from_millisecond(moment.unix_millis())
             .ok()?
             .to_zoned_datetime(zone);
