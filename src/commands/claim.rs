@@ -132,25 +132,7 @@ impl Claim {
             Some(start) => (Some(start.due), start.turns, Some(start.on_outage)),
             None => (None, None, None),
         };
-        let outers = config::outer_leases().unwrap_or_default();
-        let mut wanted = Wanted {
-            key: self.key.clone(),
-            ttl: self.ttl,
-            terms: self.terms,
-            due: None,
-            condition: self.condition,
-            outers: outers.into_iter().map(|outer| outer.owner).collect(),
-            slot: self.slot,
-            kind: self.kind,
-            claimant,
-            wait_limit: self.wait_limit,
-            time_limit: self.time_limit,
-            outwaits_settling: !self.has_wait_option,
-            contact: settings.connect_timeout,
-        };
-        if let Some(due) = due {
-            wanted = wanted.scheduled(due.clone());
-        }
+        let wanted = self.wanted(claimant, due, settings);
         let mut command = WaitingCommand {
             key: &self.key,
             console,
@@ -172,8 +154,37 @@ impl Claim {
         Ok(obtained)
     }
 
+    /// Returns what to ask the store for.
+    pub(super) fn wanted(
+        &self,
+        claimant: Claimant,
+        due: Option<&Due>,
+        settings: &Settings,
+    ) -> Wanted {
+        let outers = config::outer_leases().unwrap_or_default();
+        let wanted = Wanted {
+            key: self.key.clone(),
+            ttl: self.ttl,
+            terms: self.terms,
+            due: None,
+            condition: self.condition,
+            outers: outers.into_iter().map(|outer| outer.owner).collect(),
+            slot: self.slot,
+            kind: self.kind,
+            claimant,
+            wait_limit: self.wait_limit,
+            time_limit: self.time_limit,
+            outwaits_settling: !self.has_wait_option,
+            contact: settings.connect_timeout,
+        };
+        match due {
+            Some(due) => wanted.scheduled(due.clone()),
+            None => wanted,
+        }
+    }
+
     /// Returns the skip that the history counts for a refusal, if any.
-    fn skip_for(&self, refusal: &Refusal) -> Option<Skip> {
+    pub(super) fn skip_for(&self, refusal: &Refusal) -> Option<Skip> {
         match refusal {
             Refusal::Skipped(reason, rows) if reason.is_final() => Some(Skip {
                 cause: Cause::Done,

@@ -21,7 +21,7 @@ use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
 use super::claim::ScheduledStart;
 use super::nested::enclosing_lease;
-use super::refusal::{RefusalKind, Refused, RefusedStart};
+use super::refusal::RefusalKind;
 use super::session::Session;
 use crate::cli::RunOptions;
 use crate::config;
@@ -105,24 +105,9 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             setup.guard.dismiss();
             let due = setup.due.as_ref();
             let has_hook_run = outage.has_run_hook_for(&refusal);
-            let role = mail.and_then(|mail| mail.role_of(&refusal, due));
-            let mut refused = match due {
-                Some(due) => {
-                    let start = RefusedStart {
-                        due,
-                        remarks: &obtained.remarks,
-                        details: &spec.details(Some(due)),
-                        command: &spec.command,
-                    };
-                    Refused::of_scheduled(refusal, claim, &start, session)
-                }
-                None => Refused::of(refusal, claim),
-            };
+            let mut refused = spec.refused(refusal, due, &obtained.remarks, mail, session);
             if has_hook_run {
                 refused.kind = RefusalKind::ErrorAfterHook;
-            }
-            if let Some(role) = role {
-                role.apply_to(&mut refused);
             }
             Ok(epilogue.refuse(refused, due, waited, console, Some(&mut setup.events)))
         }

@@ -12,7 +12,6 @@ use super::epilogue::{Hook, HookCall};
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
-use crate::config;
 use crate::exit::Exit;
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
@@ -22,9 +21,8 @@ use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming};
-use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
+use crate::lock::{End, Entry, Grant, Owner, to_millis};
 use crate::output;
-use crate::records::Condition;
 use crate::store::{Endpoint, Released, RunContext};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
@@ -74,13 +72,7 @@ impl<'a> Runner<'a> {
             grant.key, grant.token, grant.owner
         ));
         Self {
-            context: RunContext {
-                due: DueTimes::of(setup.due.as_ref()).due,
-                // Without a directory, no version suggests a command that repeats the run. This is
-                // decided before the job reads its input.
-                directory: spec.is_repeatable().then(config::directory).flatten(),
-                details: spec.details(setup.due.as_ref()),
-            },
+            context: spec.context(setup.due.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
             setup,
@@ -124,12 +116,7 @@ impl<'a> Runner<'a> {
         events.dismiss_store();
         self.setup.guard.dismiss();
 
-        match (&ended.reason, &outcome) {
-            // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
-            (Some(reason), Outcome::Ended(_)) => console.advise(reason),
-            (Some(reason), _) => console.warn(reason),
-            (None, _) => {}
-        }
+        ended.print(&outcome, console);
         let report = |verdict: &Verdict| RunReport {
             outcome: verdict.ending.as_str(),
             status: verdict.exit.status(),
@@ -364,23 +351,14 @@ impl<'a> Runner<'a> {
         None
     }
 
-    fn release(&mut self, mut end: End, machine: &Supervisor) {
+    fn release(&mut self, end: End, machine: &Supervisor) {
         let entry = machine
             .outcome()
             .map(|outcome| self.entry(outcome, machine));
-        if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
-            *succeeded = entry.succeeded();
-        }
         let (grant, events) = (&self.record.grant, &self.setup.events);
         events.forget(&grant.key, std::mem::take(&mut self.former));
-        let is_once = self.spec.claim.condition == Some(Condition::Once);
-        events.ask(match (&self.setup.due, entry) {
-            (Some(due), Some(entry)) => {
-                Call::FinishScheduled(Box::new(due.clone()), end, entry, self.context.clone())
-            }
-            (_, Some(entry)) if is_once && entry.succeeded() => Call::FinishOnce(entry),
-            (_, entry) => Call::Release(grant.clone(), end, entry),
-        });
+        let due = self.setup.due.as_ref();
+        events.ask(self.spec.release(grant, end, entry, due, &self.context));
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
@@ -425,23 +403,13 @@ impl<'a> Runner<'a> {
             self.delivery.confirm(limit);
         }
         let verdict = verdict.with_loss(self.delivery.loss());
-        self.context.details.stopped_by = verdict.stop_signal.map(signals::name);
-        if let Some(due) = &mut self.setup.due {
-            due.course = verdict.course;
-        }
+        verdict.note_in(&mut self.context, self.setup.due.as_mut());
         let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
         Box::new(Entry {
-            status: verdict.exit.status(),
-            signal: verdict.exit.signal(),
-            reason: if verdict.succeeded && self.spec.plan.accepted.contains(outcome) {
-                Some(Entry::ACCEPTED.to_owned())
-            } else {
-                verdict.reason.map(|reason| fit(&reason))
-            },
             waited: Some(self.waited),
             held: self.held(),
             renewals: self.renewals,
-            ..Entry::new(grant, Kind::Run, claimant, verdict.ending)
+            ..verdict.entry(self.spec, outcome, grant, claimant)
         })
     }
 

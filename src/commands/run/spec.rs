@@ -5,20 +5,27 @@ use std::ffi::OsString;
 use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
+use super::outage_mail::OutageMail;
 use crate::cli::{LeftoversArg, RunOptions, StrayWord, TriggerArg};
 use crate::commands::claim::Claim;
+use crate::commands::refusal::{Refused, RefusedStart};
+use crate::commands::session::Session;
 use crate::config;
 use crate::job::child::JobSpec;
 use crate::job::outcome::{Accepted, Outcome, Unstarted};
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
+use crate::lease::acquire::Refusal;
+use crate::lease::call::Call;
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Kind, TimeLimit, Ttl};
+use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
 use crate::output;
 use crate::records::{Condition, JobIdentity, Origin, RunDetails};
-use crate::schedule::{Due, Every, Preference, RunPolicy, StartIdentity, Trigger};
+use crate::schedule::{Due, Every, Preference, Remarks, RunPolicy, StartIdentity, Trigger};
+use crate::store::RunContext;
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
+use crate::views::DueTimes;
 
 pub(super) struct RunSpec {
     pub claim: Claim,
@@ -128,7 +135,7 @@ impl RunSpec {
 
     /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run. That is
     /// all that earlier versions suggest, and the history does not have the job's input.
-    pub(super) fn is_repeatable(&self) -> bool {
+    fn is_repeatable(&self) -> bool {
         let has_plain_lock = self.claim.condition.is_none() && !self.claim.terms.is_shared();
         has_plain_lock
             && !self.accepts_other_statuses
@@ -137,7 +144,7 @@ impl RunSpec {
     }
 
     /// Returns what is known of a run before its job begins.
-    pub(super) fn details(&self, due: Option<&Due>) -> RunDetails {
+    fn details(&self, due: Option<&Due>) -> RunDetails {
         let calendar = due.and_then(Due::calendar);
         let has_nameless_zone = calendar.is_some_and(|calendar| !calendar.has_named_zone());
         RunDetails {
@@ -184,6 +191,67 @@ impl RunSpec {
             origin: Some(Origin::new(&who.host, &config::machine(), &command, schema)),
         };
         Some(due.in_one_of(&config::cron_zones()))
+    }
+
+    /// Returns the message and the status of a start that has not got the lock.
+    pub(super) fn refused(
+        &self,
+        refusal: Refusal,
+        due: Option<&Due>,
+        remarks: &Remarks,
+        mail: Option<OutageMail>,
+        session: Session,
+    ) -> Refused {
+        let role = mail.and_then(|mail| mail.role_of(&refusal, due));
+        let mut refused = match due {
+            Some(due) => {
+                let start = RefusedStart {
+                    due,
+                    remarks,
+                    details: &self.details(Some(due)),
+                    command: &self.command,
+                };
+                Refused::of_scheduled(refusal, &self.claim, &start, session)
+            }
+            None => Refused::of(refusal, &self.claim),
+        };
+        if let Some(role) = role {
+            role.apply_to(&mut refused);
+        }
+        refused
+    }
+
+    /// Returns what the history gets about a run beside its entry. Call this before the job reads
+    /// its input.
+    pub(super) fn context(&self, due: Option<&Due>) -> RunContext {
+        RunContext {
+            due: DueTimes::of(due).due,
+            // Without a directory, no version suggests a command that repeats the run.
+            directory: self.is_repeatable().then(config::directory).flatten(),
+            details: self.details(due),
+        }
+    }
+
+    /// Returns the call that ends a lease.
+    pub(super) fn release(
+        &self,
+        grant: &Grant,
+        mut end: End,
+        entry: Option<Box<Entry>>,
+        due: Option<&Due>,
+        context: &RunContext,
+    ) -> Call {
+        if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
+            *succeeded = entry.succeeded();
+        }
+        let is_once = self.claim.condition == Some(Condition::Once);
+        match (due, entry) {
+            (Some(due), Some(entry)) => {
+                Call::FinishScheduled(Box::new(due.clone()), end, entry, context.clone())
+            }
+            (_, Some(entry)) if is_once && entry.succeeded() => Call::FinishOnce(entry),
+            (_, entry) => Call::Release(grant.clone(), end, entry),
+        }
     }
 
     pub(super) fn job(&self, inherited: Inherited) -> JobSpec {

@@ -6,9 +6,12 @@ use super::spec::RunSpec;
 use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::Supervisor;
-use crate::lock::Ending;
+use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
+use crate::output::Console;
 use crate::records::Condition;
-use crate::schedule::Course;
+use crate::schedule::{Course, Due};
+use crate::store::RunContext;
+use crate::system::signals;
 
 #[derive(Clone)]
 pub(super) struct Verdict {
@@ -80,6 +83,43 @@ impl Verdict {
             succeeded: false,
             reason: loss,
             ..self.clone()
+        }
+    }
+
+    /// Completes the records that go with the run's entry.
+    pub(super) fn note_in(&self, context: &mut RunContext, due: Option<&mut Due>) {
+        context.details.stopped_by = self.stop_signal.map(signals::name);
+        if let Some(due) = due {
+            due.course = self.course;
+        }
+    }
+
+    /// Returns the run's entry for the history, without its times.
+    pub(super) fn entry(
+        &self,
+        spec: &RunSpec,
+        outcome: &Outcome,
+        grant: Grant,
+        claimant: Claimant,
+    ) -> Entry {
+        Entry {
+            status: self.exit.status(),
+            signal: self.exit.signal(),
+            reason: if self.succeeded && spec.plan.accepted.contains(outcome) {
+                Some(Entry::ACCEPTED.to_owned())
+            } else {
+                self.reason.as_deref().map(fit)
+            },
+            ..Entry::new(grant, Kind::Run, claimant, self.ending)
+        }
+    }
+
+    pub(super) fn print(&self, outcome: &Outcome, console: Console) {
+        match (&self.reason, outcome) {
+            // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
+            (Some(reason), Outcome::Ended(_)) => console.advise(reason),
+            (Some(reason), _) => console.warn(reason),
+            (None, _) => {}
         }
     }
 
