@@ -90,6 +90,18 @@ impl JobRecords {
         (self.note.token, self.journal.revision)
     }
 
+    /// Returns whether this copy may replace that on another server of a quorum. It has to know of a later
+    /// end, and to lack nothing that came after: the server may have missed a start or a resolution since.
+    pub(crate) fn supersedes(&self, other: &Self) -> bool {
+        let last_begun = |it: &Self| it.journal.run.as_ref().map_or(0, |run| run.token);
+        let resolved_at = |it: &Self| it.resolution.as_ref().map(|resolution| resolution.at);
+        let succeeded_at = self.last_success.as_ref().map(|(_, at)| *at);
+        let last_news = succeeded_at.max(self.note.failed_at).max(resolved_at(self));
+        self.note.token > other.note.token
+            && last_begun(self).max(self.note.token) >= last_begun(other)
+            && last_news >= resolved_at(other)
+    }
+
     /// Returns whether the job has ever succeeded, or been resolved.
     pub(crate) fn was_ever_settled(&self) -> bool {
         self.settled_on().is_some()

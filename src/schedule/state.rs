@@ -85,10 +85,9 @@ impl ScheduleState {
         // One that has missed the beginning of a run, or a resolution, has just recorded a run of its
         // own, and so looks as new.
         let forbids_run = |copy: &Self| {
-            matches!(
-                skips(copy),
-                Some(SkipReason::AlreadyStarted { .. } | SkipReason::Resolved { .. })
-            )
+            skips(copy).is_some_and(|reason| {
+                reason.is_out_of_tries() || matches!(reason, SkipReason::Resolved { .. })
+            })
         };
         let veto = copies.iter().position(forbids_run);
         let chosen = veto.filter(|_| skips(&copies[0]).is_none()).unwrap_or(0);
@@ -146,5 +145,28 @@ mod tests {
                 host: "web-1".into()
             })
         );
+    }
+
+    #[test]
+    fn a_server_that_knows_a_later_end_does_not_replace_a_later_start() {
+        let [mut has_end, mut has_start] = [(); 2].map(|()| TestKey::with_successes(&[60]));
+        let supersedes = |one: &TestKey, other: &TestKey| {
+            let [one, other] = [one, other].map(|key| key.state(190).job.records);
+            one.supersedes(&other)
+        };
+        has_end.run(&start("web-1", "report", 120), 0);
+        has_start.check_in(
+            &start("web-1", "report", 120),
+            Stage::Granted(Token(2)),
+            120,
+        );
+        assert!(supersedes(&has_end, &has_start));
+        has_start.check_in(
+            &start("web-2", "report", 180),
+            Stage::Granted(Token(3)),
+            180,
+        );
+        assert!(!supersedes(&has_end, &has_start));
+        assert!(!supersedes(&has_start, &has_end));
     }
 }

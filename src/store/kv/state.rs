@@ -2,7 +2,7 @@
 
 use super::contract::{CellChange, Mutation, Name, Snapshot};
 use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, schedule_slots};
-use crate::records::{Mark, MarkKind};
+use crate::records::{JobRecords, Mark, MarkKind};
 use crate::schedule::ScheduleState;
 
 /// A kind of record that a key keeps.
@@ -27,10 +27,10 @@ impl RecordKind {
     /// Returns a number that is higher for a later state, or `None` if a server has none. A server
     /// that has lost its data may have begun anew, with a lower build or a schedule without runs.
     fn progress(self, snapshot: &Snapshot) -> Option<u64> {
-        let (rows, now) = (snapshot.rows(), snapshot.moment());
         if let Self::Schedule = self {
-            return Some(ScheduleState::of(&rows, now)?.job.records.last_ended().0);
+            return Some(job_records(snapshot)?.last_ended().0);
         }
+        let (rows, now) = (snapshot.rows(), snapshot.moment());
         let mark = Mark::read(rows.get(self.slots().first()?)?.clone(), now)?;
         Some(match mark.kind {
             MarkKind::Done => 0,
@@ -58,11 +58,21 @@ impl RecordKind {
         )
     }
 
+    /// Returns whether a copy from `source` brings `target` news, and costs it none.
+    fn supersedes(self, source: &Snapshot, target: &Snapshot) -> bool {
+        if let Self::Schedule = self
+            && let (Some(source), Some(target)) = (job_records(source), job_records(target))
+        {
+            return source.supersedes(&target);
+        }
+        self.progress(source) > self.progress(target)
+    }
+
     /// Returns the changes that give a server the state of `source`, if that is later than its own.
     /// The cells keep their times, from which the last success is read.
     pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<CellChange> {
         // Between equals, a missing success was removed on purpose, as by `force-release`.
-        if self.progress(source) <= self.progress(target) {
+        if !self.supersedes(source, target) {
             return Vec::new();
         }
         let mut slots = self.slots();
@@ -75,4 +85,12 @@ impl RecordKind {
         };
         slots.into_iter().filter_map(copy).collect()
     }
+}
+
+fn job_records(snapshot: &Snapshot) -> Option<JobRecords> {
+    Some(
+        ScheduleState::of(&snapshot.rows(), snapshot.moment())?
+            .job
+            .records,
+    )
 }
