@@ -72,7 +72,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     {
         let head_start = output::exactly(due.head_start_of_others());
         console.info(&format_args!(
-            "letting the preferred hosts go first, for {head_start}"
+            "letting the preferred hosts go first, for {head_start}, unless the job is done"
         ));
     }
     let claimant = setup.claimant.clone();

@@ -146,8 +146,8 @@ pub(crate) fn obtain_in_turns(
         .as_ref()
         .map_or_else(clock::now, |turns| turns.started);
     if let Some(due) = &wanted.due
-        && let Some(sig) =
-            wait_for_first_call(due, started, turns.as_deref_mut(), events, observer)?
+        && let Some(turns) = &mut turns
+        && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
     {
         return Ok(Obtained {
             answer: Err(Refusal::Interrupted(sig)),
@@ -222,27 +222,6 @@ pub(crate) fn obtain_in_turns(
         due: machine.due().cloned(),
         remarks: machine.remarks().clone(),
     })
-}
-
-/// Lets the preferred hosts go first, and then takes a turn. Returns a signal that ends the attempt.
-fn wait_for_first_call(
-    due: &Due,
-    started: Tick,
-    turns: Option<&mut Turns>,
-    events: &mut Events,
-    observer: &mut impl AcquireObserver,
-) -> io::Result<Option<Sig>> {
-    let until = started + due.head_start_of_others();
-    while clock::now() < until {
-        let happened = events.wait(Some(until), None)?;
-        if let Some(sig) = happened.iter().find_map(|incoming| observer.ends(incoming)) {
-            return Ok(Some(sig));
-        }
-    }
-    match turns {
-        Some(turns) => turns.take(due, events, |incoming| observer.ends(incoming)),
-        None => Ok(None),
-    }
 }
 
 /// The delay before retrying a release.

@@ -43,12 +43,11 @@ impl Setup {
         let takes_turns = spec.is_scheduled() && outers.is_empty();
         let mut turns =
             takes_turns.then(|| Turns::at(&*settings.endpoint, settings.password_command.clone()));
-        let connects =
-            if !spec.may_let_others_go_first() && turns.as_mut().is_none_or(Turns::try_take) {
-                Connect::AtOnce
-            } else {
-                Connect::WithFirstCall
-            };
+        let connects = if turns.as_mut().is_none_or(Turns::try_take) {
+            Connect::AtOnce
+        } else {
+            Connect::WithFirstCall
+        };
         // Early, so that the store connects while the guard starts and the rest is set up.
         let call_limit = spec.plan.lease.line.call_limit();
         let events = spec.claim.open_store(settings, call_limit, connects)?;

@@ -159,10 +159,6 @@ impl RunSpec {
         self.every.is_some()
     }
 
-    pub(super) fn may_let_others_go_first(&self) -> bool {
-        self.is_scheduled() && self.policy.preference.is_some()
-    }
-
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
         let mut every = self.every.clone()?;

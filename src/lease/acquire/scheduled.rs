@@ -85,6 +85,14 @@ impl Acquisition {
             remarks,
         } = *answer;
         if self.check_ins.before_attempt() == Some(Stage::Arriving) {
+            let head_start = self.due().map(Due::head_start_of_others);
+            let until = self.started + head_start.unwrap_or_default();
+            if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
+                // The start arrives again afterwards, as it was.
+                self.contact.succeeded();
+                self.check_ins.note_remarks(remarks);
+                return self.pause_within_wait(until, NextCall::Acquire);
+            }
             // The schedule state may have changed the due time.
             self.wanted.wait_limit = WaitLimit::For(due.wait_limit());
         }

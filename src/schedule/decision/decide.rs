@@ -27,7 +27,8 @@ pub struct CheckIn {
 /// How far a start has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stage {
-    /// This is its first call, before it asks for the key.
+    /// This is its first call, before it asks for the key. It is made again after the head start of
+    /// preferred hosts.
     Arriving,
     /// It stands by outside the key's queue, which only the first few starts join.
     Polling,
@@ -98,7 +99,9 @@ pub(in crate::schedule) fn decide(
         .records
         .record(&due)
         .map_or(0, DueRecord::queue_places_taken);
-    let has_queue_place = places_taken < QUEUE_PLACES;
+    // The first places belong to the preferred hosts.
+    let lets_others_go_first = call.waited < call.due.head_start_of_others();
+    let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
     let polls = match call.stage {
         Stage::Arriving => may_be_needed && !has_queue_place && !due.trigger.is_manual(),
         Stage::Polling => may_be_needed && refuses_requests(holders),

@@ -31,6 +31,9 @@ const STAGGER: Duration = Duration::from_secs(1800);
 /// How much of its `--wait` a start keeps for the store, however many hosts are preferred to it.
 const TIME_TO_GET_THE_LOCK: Duration = Duration::from_secs(10);
 
+/// How much of its grace a start keeps, however many hosts are preferred to it, unless that is more than half.
+const GRACE_KEPT: Duration = Duration::from_secs(300);
+
 /// How long a manual run of an interval job suppresses cron's runs.
 pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
 
@@ -330,7 +333,7 @@ impl Due {
                 .is_some_and(|length| delay > length)
     }
 
-    /// Returns how long this start leaves the job to the preferred hosts.
+    /// Returns how long this start leaves the job to the preferred hosts, if it is still to be done.
     pub(crate) fn head_start_of_others(&self) -> Duration {
         let Some(preference) = self
             .policy
@@ -344,7 +347,17 @@ impl Due {
         let spare = self
             .within_latest_start(Duration::MAX)
             .saturating_sub(TIME_TO_GET_THE_LOCK);
-        preference.delay_within(self.slack().min(spare))
+        preference.delay_within(self.slack().min(spare).min(self.spare_grace()))
+    }
+
+    /// Returns how long a start may wait without becoming late. That counts from the due time, because each
+    /// step of a script begins after the waits of those before it.
+    fn spare_grace(&self) -> Duration {
+        if self.delay() > self.grace() {
+            return Duration::MAX;
+        }
+        let kept = GRACE_KEPT.min(self.grace() / 2);
+        self.grace().saturating_sub(kept + self.delay())
     }
 
     /// Returns how long a start can be put off, and still be on time and able to wait for the key.

@@ -1,6 +1,6 @@
 //! `--prefer`: a host lets those that are preferred to it ask for the lock first.
 //!
-//! That is all. So hosts need not agree on the list, and one that is dead only delays the job.
+//! A host that finds the job done does not wait. That is all. So hosts need not agree on the list, and one that is dead only delays the job.
 
 use std::time::Duration;
 
@@ -56,9 +56,8 @@ fn is_name_of(name: &str, host: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::Due;
-    use crate::schedule::Trigger;
-    use crate::schedule::fixtures::{hourly, start_of_line};
+    use crate::schedule::fixtures::{TestKey, hourly, start_of_line};
+    use crate::schedule::{Due, Trigger};
 
     fn seconds(mut due: Due, list: &str, host: &str) -> f64 {
         due.policy.preference = Preference::of(list, host);
@@ -115,5 +114,28 @@ mod tests {
         for (name, host) in [("web-1", "web-10"), ("web-1.staging", "web-1.example")] {
             assert!(Preference::of(name, host).is_some(), "{name}");
         }
+    }
+
+    #[test]
+    fn the_steps_of_a_script_together_wait_for_at_most_half_of_a_short_grace() {
+        let mut step = start_of_line("x", "*/2 * * * *", 60);
+        step.policy.preference = Preference::of("a,b,c", "d");
+        for _ in 0..20 {
+            step = step.moved(
+                step.every.clone(),
+                step.started + step.head_start_of_others(),
+            );
+        }
+        assert_eq!(step.delay(), Duration::from_secs(30));
+        // A line that sleeps first keeps its preference.
+        assert_eq!([65, 80].map(|at| seconds(hourly(at), "a", "b")), [10.0; 2]);
+    }
+
+    #[test]
+    fn a_host_that_lets_others_go_first_takes_no_place_in_the_queue() {
+        let (mut key, mut other) = (TestKey::default(), hourly(60));
+        other.policy.preference = Preference::of("a", "b");
+        assert!((0..9).all(|_| key.arrive(&other).polls));
+        assert!(!key.arrive(&hourly(60)).polls);
     }
 }

@@ -115,3 +115,14 @@ fn status_and_doctor_name_a_preferred_host_that_does_not_run_the_job() {
     assert_eq!(fleet.alerts(), [""; 0]);
     assert_eq!(night(5, "web-9"), [false; 2]);
 }
+
+#[test]
+fn a_host_does_not_wait_for_a_job_that_is_done() {
+    let fleet = Fleet::embedded();
+    for (host, output) in [("a", "a\n"), ("d", "")] {
+        start(&fleet, host, "a,b,c", "--key k --every 1h")
+            .wait_within(Duration::from_secs(25))
+            .code(0)
+            .stdout(output);
+    }
+}
