@@ -108,7 +108,12 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
     }
 }
 
-fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> String {
+fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> String {
+    let Some(delay) = delay else {
+        return "make --every say what the scheduler does; or start the job at the same times on \
+                all hosts, and give --every these as a cron expression"
+            .to_owned();
+    };
     let mut steps = Vec::new();
     if let Some(offset) = offset.map(utc) {
         steps.push(format!(

@@ -44,8 +44,9 @@ pub(crate) enum Mismatch {
     Starts {
         /// The last starts.
         starts: Vec<HostTime>,
-        /// The longest time from a due time to one of them.
-        delay: Duration,
+        /// The longest time from a due time to one of them. `None` for an interval, whose starts cannot be late:
+        /// a longer grace would only hide its extra runs.
+        delay: Option<Duration>,
         /// Whether a longer grace is a likely remedy: they were late, and each ran the job.
         are_late: bool,
         /// The offset from UTC, in seconds, at which all of them would be on time.

@@ -119,7 +119,7 @@ impl<'a> Advice<'a> {
         keep_last(&mut starts, EXAMPLES);
         Mismatch::Starts {
             starts,
-            delay: longest_delay,
+            delay: calendar.map(|_| longest_delay),
             are_late: last_is_late && count_dropped(&records) == 0,
             offset,
         }
@@ -175,7 +175,7 @@ fn is_punctual(started: HostTime, calendar: &Calendar) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::fixtures::{TestKey, at, hourly};
+    use crate::schedule::fixtures::{TestKey, at, hourly, interval};
 
     #[test]
     fn one_dropped_start_is_occasional_and_two_are_a_mismatch() {
@@ -186,7 +186,7 @@ mod tests {
         key.arrive(&hourly(100));
         let expected = Mismatch::Starts {
             starts: vec![at(60), at(80), at(100)],
-            delay: 40 * MINUTE,
+            delay: Some(40 * MINUTE),
             are_late: false,
             offset: None,
         };
@@ -232,5 +232,13 @@ mod tests {
         let offset = |minutes: [u32; 2]| offset_that_explains(&minutes.map(at), &nightly);
         assert_eq!(offset([60, 25 * 60]), Some(3600));
         assert_eq!(offset([60, 25 * 60 + 10]), None);
+    }
+
+    #[test]
+    fn the_starts_of_an_interval_have_no_delay_that_a_grace_could_allow_for() {
+        let mut key = TestKey::default();
+        key.run(&interval(60), 0);
+        let mismatch = key.state(80).advice().describe_starts(None);
+        assert!(matches!(mismatch, Mismatch::Starts { delay: None, .. }));
     }
 }
