@@ -143,6 +143,15 @@ impl JobRecords {
         self.journal.grace.map(Duration::from_millis)
     }
 
+    /// Returns the `--wait` of the scheduler's last run, or of a later declaration.
+    pub(crate) fn latest_start(&self) -> Option<Duration> {
+        self.repeats.wait.map(Duration::from_millis)
+    }
+
+    pub(crate) fn set_latest_start(&mut self, wait: Option<Duration>) {
+        self.repeats.wait = wait.map(to_millis);
+    }
+
     /// Returns the offset from UTC of the next due time, in seconds, if the zone has no name.
     pub(crate) fn zone_offset(&self) -> Option<i32> {
         self.journal.offset

@@ -1,5 +1,5 @@
 //! What keeps a job from being started twice for one due time, and the times that it has been.
-//! A key has no such record until a line limits its tries or has `CRON_TZ`, or a run is interrupted.
+//! A key has no such record until a line limits its tries or has `--wait` or `CRON_TZ`, or a run is interrupted.
 
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,9 @@ pub(crate) struct Repeats {
     /// Whether the line of the last run had `--tries` or `--at-most-once`.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
     pub(super) is_limited: bool,
+    /// The `--wait` of the line that was run or declared last, in milliseconds. Version 0.2.3 drops it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) wait: Option<u64>,
     /// Whether the scheduler goes by the `CRON_TZ` that it passes on, once a start has shown that. If it
     /// does, a start that would fit the host's own zone must not run the job again.
     #[serde(rename = "obeyed", skip_serializing_if = "is_default")]

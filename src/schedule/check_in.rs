@@ -122,6 +122,7 @@ impl ScheduledJob {
         }
         if !is_manual {
             self.records.set_limits_starts(limits_starts);
+            self.records.set_latest_start(due.policy.latest_start);
         }
         if due.policy.at_most_once {
             self.records.add_only_run(BegunRun {

@@ -221,4 +221,13 @@ mod tests {
         assert_eq!(kind(130, 300), MissKind::Lost);
         assert_eq!(kind(100, 360), MissKind::Lost);
     }
+
+    #[test]
+    fn a_due_time_is_not_put_off_beyond_the_wait_of_its_line() {
+        let (mut key, mut hurried) = (TestKey::default(), hourly(60));
+        hurried.policy.latest_start = Some(5 * MINUTE);
+        key.run(&hurried, 0);
+        let put_off = [125, 126].map(|end| key.state(70).put_off_until(at(end), false));
+        assert_eq!(put_off, [Some(at(120)), None]);
+    }
 }

@@ -614,6 +614,7 @@ fn repeats_of_a_job_that_was_started_again() {
         unstarted: 5,
         stopped: 6,
         is_limited: true,
+        wait: None,
         is_cron_tz_obeyed: Some(false),
         restarts: vec![Restart {
             due,
@@ -629,6 +630,19 @@ fn repeats_of_a_job_that_was_started_again() {
         repeats
     );
     let mut written = Rows::from([schedule]);
+    repeats.write(&mut written, NOW);
+    assert_stored(&written, record);
+}
+
+#[test]
+fn repeats_of_a_line_with_a_wait() {
+    let repeats = Repeats {
+        wait: Some(8000),
+        ..Repeats::default()
+    };
+    let record = row(59996, [r#"{"wait":8000}"#, "", "", ""]);
+    let mut written = Rows::from([row(65534, [""; 4])]);
+    assert_eq!(Repeats::read(&Rows::from([record.clone()])), repeats);
     repeats.write(&mut written, NOW);
     assert_stored(&written, record);
 }

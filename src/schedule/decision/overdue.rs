@@ -118,9 +118,10 @@ impl ScheduledJob {
         })
     }
 
-    /// Returns until when a punctual start waits for the store or the key, unless it has a `--wait`.
+    /// Returns until when a punctual start waits for the store or the key.
     pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
-        due + self.period(due) / 2
+        let latest_start = self.records.latest_start().unwrap_or(Duration::MAX);
+        due + latest_start.min(self.period(due) / 2)
     }
 
     /// Returns whether a host should have started the job again since `moment`.
