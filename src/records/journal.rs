@@ -68,6 +68,9 @@ pub(crate) struct Declaration {
     /// it when it writes the journal.
     #[serde(skip_serializing_if = "is_default")]
     pub host: Option<u32>,
+    /// A checksum of the zones in which cron may read its times. Versions up to 0.2.3 drop it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub zones: Option<u32>,
 }
 
 /// What happened at one due time.
@@ -283,10 +286,10 @@ impl Journal {
     /// Removes the one fact that can best be spared. Returns `false` if none is left.
     fn drop_least_important(&mut self) -> bool {
         if let Some(declaration) = &mut self.declared
-            && declaration.host.is_some()
+            && (declaration.host.is_some() || declaration.zones.is_some())
         {
-            // The host only allows a suggestion, so it must not cost a due time its place.
-            declaration.host = None;
+            // These only serve the next declaration, so they must not cost a due time its place.
+            (declaration.host, declaration.zones) = (None, None);
         } else if self.dues.len() > 1 {
             self.dues.remove(0);
         } else if self.command_difference.is_some() {

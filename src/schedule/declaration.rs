@@ -1,8 +1,11 @@
 //! What a declaration records: that a job is expected, although it may never have started.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::decision::calendar::Calendar;
 use super::decision::due::{Due, Every};
+use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::identity;
 use super::state::ScheduleState;
@@ -31,14 +34,62 @@ impl Declarer {
     }
 
     /// Returns the declaration that replaces an earlier one, as long as the times stay the same.
-    fn declaration_after(&self, earlier: Option<Declaration>) -> Declaration {
+    fn declaration_after(&self, earlier: Option<Declaration>, job: &DeclaredJob) -> Declaration {
         let host = self.host_checksum();
         let is_only_host = earlier.is_none_or(|earlier| earlier.host == Some(host));
         Declaration {
             crontab: self.crontab,
             since: earlier.and_then(|earlier| earlier.since),
             host: is_only_host.then_some(host),
+            zones: job.zones_checksum(),
         }
+    }
+}
+
+/// What a crontab says about a job.
+pub(crate) struct DeclaredJob {
+    pub every: Every,
+    /// Its calendar in each other zone that cron may use.
+    pub in_other_zones: Vec<Calendar>,
+    pub grace: Option<Duration>,
+    /// The value of `--wait`.
+    pub latest_start: Option<Duration>,
+}
+
+impl DeclaredJob {
+    fn calendars(&self) -> impl Iterator<Item = &Calendar> {
+        let own = match &self.every {
+            Every::Calendar(calendar) => Some(calendar),
+            Every::Interval(_) => None,
+        };
+        self.in_other_zones.iter().chain(own)
+    }
+
+    fn zones_checksum(&self) -> Option<u32> {
+        let texts = BTreeSet::from_iter(self.calendars().map(Calendar::to_string));
+        (!texts.is_empty()).then(|| crc32fast::hash(String::from_iter(texts).as_bytes()))
+    }
+
+    /// Returns the times to store, unless the job has them already.
+    fn times_that_replace(&self, job: &ScheduledJob) -> Option<Every> {
+        match (&job.calendar, &self.every) {
+            (Some(stored), Every::Calendar(own)) if stored.fields() == own.fields() => {
+                self.zone_that_replaces(stored, job).map(Every::Calendar)
+            }
+            (None, Every::Interval(length)) if job.interval() == *length => None,
+            _ => Some(self.every.clone()),
+        }
+    }
+
+    /// The zone that the starts have shown is better than a guess, as long as it is one of the crontab's, and
+    /// these have not changed. Otherwise the zone counts that is due last, which raises no false alarm.
+    fn zone_that_replaces(&self, stored: &Calendar, job: &ScheduledJob) -> Option<Calendar> {
+        let next = |calendar: &Calendar| calendar.next(job.now);
+        let earlier_zones = job.records.declaration().and_then(|it| it.zones);
+        let still_holds = self.calendars().any(|it| next(it) == next(stored))
+            && earlier_zones.is_none_or(|zones| Some(zones) == self.zones_checksum());
+        let due_last = self.calendars().max_by_key(|it| next(it))?;
+        (!still_holds && next(due_last) != next(stored)).then(|| due_last.clone())
     }
 }
 
@@ -46,21 +97,25 @@ impl Declarer {
 pub(crate) fn declare(
     rows: &mut Rows,
     key: &Key,
-    every: &Every,
-    grace: Option<Duration>,
+    job: &DeclaredJob,
     declarer: &Declarer,
     now: Now,
 ) {
-    let mut due = Due::starting_at(every.clone(), now.store_time().taken_as_host_time());
-    due.policy.grace = grace;
+    let due_by = |every| Due::starting_at(every, now.store_time().taken_as_host_time());
     let stored_row = ScheduleRow::read(rows);
     let is_known = stored_row.is_some();
-    let mut row = stored_row.unwrap_or_else(|| last_success::first_row(key, &due, now));
+    let mut row =
+        stored_row.unwrap_or_else(|| last_success::first_row(key, &due_by(job.every.clone()), now));
     let stored = ScheduleState::from_records(&row, rows, now);
     let mut records = stored.job.records.clone();
-    let mut declaration = declarer.declaration_after(records.declaration());
+    let mut declaration = declarer.declaration_after(records.declaration(), job);
 
-    if !(is_known && stored.has_times_of(&due)) {
+    let new_times = if is_known {
+        job.times_that_replace(&stored.job)
+    } else {
+        Some(job.every.clone())
+    };
+    if let Some(due) = new_times.map(due_by) {
         // The new times begin now, but a job that is overdue stays so.
         if !(is_known && stored.job.is_overdue()) {
             declaration.since = Some(now.store_time());
@@ -69,21 +124,12 @@ pub(crate) fn declare(
         row.write(rows);
         records.follow_line_of(&due);
     }
-    records.declare(declaration, grace);
+    records.declare(declaration, job.grace);
+    records.set_latest_start(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
 }
 
 impl ScheduleState {
-    /// Returns whether the job has the times that are being declared. Zones are not compared,
-    /// because the one that the starts have shown is better than the one a declaration assumes.
-    fn has_times_of(&self, declared: &Due) -> bool {
-        match (&self.job.calendar, declared.calendar()) {
-            (Some(stored), Some(declared)) => stored.fields() == declared.fields(),
-            (None, None) => self.job.interval() == declared.period(),
-            (Some(_), None) | (None, Some(_)) => false,
-        }
-    }
-
     /// Returns the checksum of the crontab that declared the job last.
     pub(crate) fn declaring_crontab(&self) -> Option<u32> {
         Some(self.job.records.declaration()?.crontab)
@@ -118,17 +164,29 @@ mod tests {
     use crate::schedule::fixtures::{self, TestKey, at, hourly, now, start};
 
     const HOURLY: &str = "CRON_TZ=UTC 0 * * * *";
+    const IN_INDIA: &str = "CRON_TZ=Asia/Kolkata 0 * * * *";
     const AT_HALF_PAST: &str = "CRON_TZ=UTC 30 * * * *";
 
     fn crontab_on(host: &str) -> Declarer {
         Declarer::new("", "root", host.into())
     }
 
-    fn declare_on(key: &mut TestKey, host: &str, calendar: &str, minute: u32) {
-        let every = Every::Calendar(calendar.parse().expect("a calendar"));
+    fn job(calendar: &str) -> DeclaredJob {
+        DeclaredJob {
+            every: Every::Calendar(calendar.parse().expect("a calendar")),
+            in_other_zones: Vec::new(),
+            grace: None,
+            latest_start: None,
+        }
+    }
+
+    fn declare_job(key: &mut TestKey, host: &str, job: &DeclaredJob, minute: u32) {
         let name = fixtures::key_name();
-        let declarer = crontab_on(host);
-        declare(&mut key.rows, &name, &every, None, &declarer, now(minute));
+        declare(&mut key.rows, &name, job, &crontab_on(host), now(minute));
+    }
+
+    fn declare_on(key: &mut TestKey, host: &str, calendar: &str, minute: u32) {
+        declare_job(key, host, &job(calendar), minute);
     }
 
     #[test]
@@ -141,20 +199,36 @@ mod tests {
     }
 
     #[test]
-    fn the_same_fields_change_nothing_even_in_another_zone() {
-        let mut key = TestKey::default();
-        declare_on(&mut key, "web-1", HOURLY, 70);
+    fn a_new_zone_begins_when_it_is_declared() {
+        let mut key = TestKey::with_successes(&[60]);
+        declare_on(&mut key, "web-1", IN_INDIA, 110);
+        assert_eq!(key.state(110).job.due_at(), at(150));
+    }
+
+    #[test]
+    fn the_zone_of_the_starts_stays_until_the_crontab_has_other_zones() {
+        let mut key = TestKey::with_successes(&[60]);
+        let mut in_either = job(HOURLY);
+        in_either
+            .in_other_zones
+            .push(IN_INDIA.parse().expect("a calendar"));
+        declare_job(&mut key, "web-1", &in_either, 100);
+        assert_eq!(key.state(100).job.due_at(), at(120));
         let before = key.rows.clone();
-        declare_on(&mut key, "web-1", "CRON_TZ=Asia/Kolkata 0 * * * *", 200);
+        declare_job(&mut key, "web-1", &in_either, 110);
         assert_eq!(key.rows, before);
+
+        declare_on(&mut key, "web-1", HOURLY, 111);
+        declare_job(&mut key, "web-1", &in_either, 112);
+        assert_eq!(key.state(112).job.due_at(), at(150));
     }
 
     #[test]
     fn a_changed_grace_counts_at_once() {
         let mut key = TestKey::with_successes(&[60]);
-        let (every, grace) = (hourly(60).every, Some(Duration::from_secs(1800)));
-        let (name, declarer) = (fixtures::key_name(), crontab_on("web-1"));
-        declare(&mut key.rows, &name, &every, grace, &declarer, now(70));
+        let mut patient = job(HOURLY);
+        patient.grace = Some(Duration::from_secs(1800));
+        declare_job(&mut key, "web-1", &patient, 70);
         assert!(!key.state(150).job.is_overdue());
         assert!(key.state(151).job.is_overdue());
     }

@@ -48,7 +48,7 @@ pub(crate) use decision::preference::Preference;
 pub(crate) use decision::progress::{is_usual, may_have_job};
 pub use decision::skip_reason::SkipReason;
 pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};
-pub(crate) use declaration::{Declarer, declare};
+pub(crate) use declaration::{DeclaredJob, Declarer, declare};
 pub(crate) use long_runs::LONG_RUN_REMEMBERED;
 pub(crate) use maintenance::note_block;
 pub(crate) use missed::{MISSED_MAX, MissKind};

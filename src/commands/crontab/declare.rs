@@ -8,7 +8,7 @@ use crate::config;
 use crate::crontab::{ExpectedJob, KeyDoubt, StoredJob, StoredJobs};
 use crate::lock::Key;
 use crate::output::on_key;
-use crate::schedule::{self, Calendar, Declarer, Every, ScheduleState};
+use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
 
 /// Returns this host and a crontab on it, which has this `--prefix` and name.
@@ -41,37 +41,45 @@ pub(super) fn declare<'a>(
     jobs: impl IntoIterator<Item = &'a ExpectedJob<'a>>,
     declarer: &Declarer,
 ) -> Result<(), Error> {
-    // The host's own zone: cron does not get this shell's TZ.
-    let zone = config::cron_zones().pop();
+    let zones = config::cron_zones();
     for job in jobs {
-        let every = match (&job.every, &zone) {
-            (Every::Calendar(calendar), Some(zone)) => {
-                Every::Calendar(as_due_last(calendar, job, zone))
-            }
-            (every, _) => every.clone(),
-        };
-        let key = &job.key;
-        let grace = job.grace;
-        let rule = |rows: &mut _, now| schedule::declare(rows, key, &every, grace, declarer, now);
+        let (key, job) = (&job.key, declared(job, &zones));
+        let rule = |rows: &mut _, now| schedule::declare(rows, key, &job, declarer, now);
         session.ask(|store| store.amend(key, &rule))?;
     }
     Ok(())
 }
 
-/// Returns a job's calendar in the zone in which it is due last. Cron may ignore the crontab's `CRON_TZ`, and
-/// only the first start will show that.
-fn as_due_last(calendar: &Calendar, job: &ExpectedJob<'_>, host_zone: &TimeZone) -> Calendar {
-    let mut ignoring = calendar.clone();
+/// The last of the `zones` is the host's own. Cron gets this shell's `TZ` only in a container.
+fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
+    let mut declared = DeclaredJob {
+        every: job.every.clone(),
+        in_other_zones: Vec::new(),
+        grace: job.grace,
+        latest_start: job.wait,
+    };
+    let (Every::Calendar(calendar), Some(host_zone)) = (&job.every, zones.last()) else {
+        return declared;
+    };
+    // Cron may ignore the crontab's `CRON_TZ`, and only the first start will show that.
+    let mut without_zone = calendar.clone();
     if let Some(name) = &job.cron_tz {
-        ignoring.remove_zone(name);
+        without_zone.remove_zone(name);
     }
-    let (ignoring, obeying) = (ignoring.or_in(host_zone), calendar.or_in(host_zone));
+    let (ignoring, obeying) = (without_zone.or_in(host_zone), calendar.or_in(host_zone));
     let now = clock::host_time();
-    if ignoring.next(now) > obeying.next(now) {
+    declared.every = Every::Calendar(if ignoring.next(now) > obeying.next(now) {
         ignoring
     } else {
-        obeying
-    }
+        obeying.clone()
+    });
+    let of_crontab = job.tz.as_deref().and_then(schedule::named_zone);
+    let others = zones
+        .iter()
+        .chain(&of_crontab)
+        .map(|zone| without_zone.or_in(zone));
+    declared.in_other_zones = others.chain([obeying]).collect();
+    declared
 }
 
 /// Describes a doubt about this key.

@@ -79,8 +79,10 @@ pub(crate) struct ExpectedJob<'a> {
     pub key: Key,
     pub every: Every,
     pub grace: Option<Duration>,
-    /// The `CRON_TZ` of its first line.
+    pub wait: Option<Duration>,
+    /// The `CRON_TZ` of its first line, and the `TZ`.
     pub cron_tz: Option<String>,
+    pub tz: Option<String>,
     pub has_ttl: bool,
     /// Its lines. There is at least one.
     pub lines: Vec<usize>,
@@ -129,12 +131,13 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         return None;
     }
     let every = with_cron_zone(locked.value("every")?, job);
+    let length_of = |option| durations::duration(locked.value(option)?).ok();
     Some(ExpectedJob {
         key: Key::new(key).ok()?,
         every: cli::every(&every).ok()?,
-        grace: locked
-            .value("grace")
-            .and_then(|grace| durations::duration(grace).ok()),
+        grace: length_of("grace"),
+        wait: length_of("wait"),
+        tz: job.variable("TZ").map(str::to_owned),
         cron_tz: job.variable("CRON_TZ").map(str::to_owned),
         has_ttl: locked.option("ttl").is_some(),
         lines: lines.iter().map(|line| line.job.line).collect(),

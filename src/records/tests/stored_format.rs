@@ -115,10 +115,25 @@ fn journal_of_a_job_that_was_only_declared() {
             crontab: 3139619323,
             since: Some(time(1798797600000)),
             host: None,
+            zones: None,
         }),
         ..Journal::default()
     };
     assert_journal([text, "", "", ""], journal.clone());
+
+    // After 0.2.3 it has the zones that it has allowed for.
+    let with_zones = text.replace("}}", r#","zones":9}}"#);
+    let declared = journal.declared.map(|it| Declaration {
+        zones: Some(9),
+        ..it
+    });
+    assert_journal(
+        [&with_zones, "", "", ""],
+        Journal {
+            declared,
+            ..journal.clone()
+        },
+    );
 
     // Since 0.2.2 a declaration may name its host.
     let text = text.replace("}}", r#","host":7}}"#);
@@ -201,6 +216,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
             crontab: 3139619323,
             since: Some(time(1798711200000)),
             host: None,
+            zones: None,
         }),
     };
     assert_journal(columns, journal);
