@@ -17,7 +17,7 @@ use super::listing::{FormerKeys, RowFilter, keys_in_use, read_overview_with_outp
 use super::session::Session;
 use crate::alert::{Effects, HostMemory, KeyUpdate, Plan, Reading, Report, Round, StoredLedger};
 use crate::cli::AlertArgs;
-use crate::config::ConfigError;
+use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Key, Now, State};
@@ -41,8 +41,9 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         return Err(error.into());
     }
     let sources = session.sources.clone();
+    let hidden = config::credential_variables(Some(session.settings()?));
+    let recipient = Recipient::new(args, hidden, &session)?;
     let settings = session.settings()?;
-    let recipient = Recipient::new(args, Some(settings))?;
     let outage_mark = OutageMark::of(&recipient, Some(&*settings.endpoint), &sources);
     let memory_file = MemoryFile::of(&recipient, &*settings.endpoint);
     let mut round = Round::new(
@@ -53,13 +54,7 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
     let mut host = Host::new(session, recipient, outage_mark, Some(memory_file));
     let result = host.play(&mut round, RowFilter::matching(args.r#match.as_deref()));
     host.save_memory(&round.memory);
-    if let Err(error) = &result
-        && let Some(why) = error.downcast_ref::<Undelivered>()
-    {
-        console.warn(why);
-        return Ok(Status::Unavailable.into());
-    }
-    result
+    Ok(host.finish(result)?.unwrap_or(Status::Unavailable.into()))
 }
 
 fn report_broken_settings(
@@ -67,7 +62,7 @@ fn report_broken_settings(
     args: &AlertArgs,
     error: &ConfigError,
 ) -> Result<(), Error> {
-    let recipient = Recipient::new(args, None)?;
+    let recipient = Recipient::new(args, config::credential_variables(None), &session)?;
     let outage_mark = OutageMark::of(&recipient, None, &session.sources);
     let mut round = Round::new(
         recipient.key.clone(),
@@ -79,7 +74,9 @@ fn report_broken_settings(
         Reading::BrokenSettings { error, is_terminal },
         clock::host_time(),
     );
-    round.carry_out(&plan, &mut Host::new(session, recipient, outage_mark, None))
+    let mut host = Host::new(session, recipient, outage_mark, None);
+    let result = round.carry_out(&plan, &mut host);
+    host.finish(result).map(drop)
 }
 
 struct Host {
@@ -110,6 +107,18 @@ impl Host {
             started: clock::now(),
             was_overtaken: false,
         }
+    }
+
+    /// Ends a round. Returns `None` if the recipient's command has failed.
+    fn finish<T>(&self, result: Result<T, Error>) -> Result<Option<T>, Error> {
+        if let Err(why) = &result
+            && why.is::<Undelivered>()
+        {
+            self.recipient.report_failure(why, self.session.console);
+            return Ok(None);
+        }
+        self.recipient.note_success();
+        result.map(Some)
     }
 
     fn play(&mut self, round: &mut Round, mut filter: RowFilter) -> Result<Exit, Error> {

@@ -2,6 +2,7 @@
 
 use anyhow::Error;
 
+use super::daily_mail::{self, DailyMail};
 use super::destination::{previous_text, replace};
 use super::listing::{FormerKeys, RowFilter, read_overview, read_runs};
 use super::session::Session;
@@ -15,21 +16,31 @@ use crate::system::clock;
 use crate::views::metrics::{NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
-    let (text, collected) = match collect(&mut session, args) {
-        Ok(text) => (text, Ok(Exit::SUCCESS)),
+    let (text, outage) = match collect(&mut session, args) {
+        Ok(text) => (text, None),
         // The last good file would keep every alert quiet.
         Err(error) if is_outage(&error) => {
             let previous = args.output.as_deref().and_then(previous_text);
             let text = render_outage(&previous.unwrap_or_default(), clock::host_time());
-            (text, Err(error))
+            (text, Some(error))
         }
         Err(error) => return Err(error),
     };
-    let written = match &args.output {
-        None => output::print(&text).map_err(Error::from),
-        Some(path) => replace(path, &text).map_err(Error::from),
+    let (written, mail) = match &args.output {
+        None => (output::print(&text).map_err(Error::from), None),
+        Some(path) => (
+            replace(path, &text).map_err(Error::from),
+            DailyMail::of_line("dblock-metrics", &path.display(), &session),
+        ),
     };
-    collected.and_then(|exit| written.map(|()| exit))
+    let Some(error) = outage else {
+        mail.inspect(DailyMail::reset);
+        return written.map(|()| Exit::SUCCESS);
+    };
+    // Only a file that tells of the outage can stand in for the mail.
+    let mail = mail.filter(|_| written.is_ok());
+    daily_mail::warn(mail.as_ref(), session.console, &error);
+    Ok(Exit::of(&error))
 }
 
 /// Returns whether an error keeps this host's jobs from running too.

@@ -7,6 +7,7 @@ mod check;
 mod claim;
 mod config_show;
 mod crontab;
+mod daily_mail;
 mod destination;
 mod dispatch;
 mod doctor;

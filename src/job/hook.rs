@@ -2,6 +2,7 @@
 //! and the `--command` of `alert`.
 
 use std::ffi::OsStr;
+use std::fs::File;
 use std::io;
 use std::process::Stdio;
 use std::time::Duration;
@@ -44,19 +45,20 @@ impl RunningHook {
         hidden: &[&str],
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
-        Self::start_with(Stdio::null(), LIMIT, command, hidden, variables)
+        Self::start_with(Stdio::null(), None, LIMIT, command, hidden, variables)
     }
 
-    /// Does the same with this input and this time limit.
+    /// Does the same with this input and this time limit, and perhaps with a file for its output.
     pub(crate) fn start_with(
         input: Stdio,
+        output: Option<&File>,
         limit: Duration,
         command: &OsStr,
         hidden: &[&str],
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
         Ok(Self {
-            helper: Helper::start_with(input, command, hidden, variables)?,
+            helper: Helper::start_with(input, output, command, hidden, variables)?,
             started: clock::now(),
             limit,
         })

@@ -2,7 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io::{self, Seek as _, Write as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;
@@ -12,11 +12,13 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 
 use crate::alert::KeyUpdate;
 use crate::cli::AlertArgs;
+use crate::commands::daily_mail::{self, DailyMail};
 use crate::commands::destination::screen;
-use crate::config::{self, Settings};
+use crate::commands::session::Session;
+use crate::config;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lock::Key;
-use crate::output;
+use crate::output::{self, Console};
 use crate::records::Ledger;
 use crate::system::clock;
 use crate::views::alert::{Message, batches};
@@ -39,10 +41,17 @@ pub(super) struct Recipient {
     command: Option<OsString>,
     /// The variables that the command must not see.
     hidden: &'static [&'static str],
+    /// Limits the mail about a command that keeps failing.
+    mail: Option<DailyMail>,
+    has_delivered: bool,
 }
 
 impl Recipient {
-    pub(super) fn new(args: &AlertArgs, settings: Option<&Settings>) -> Result<Self, Error> {
+    pub(super) fn new(
+        args: &AlertArgs,
+        hidden: &'static [&'static str],
+        session: &Session,
+    ) -> Result<Self, Error> {
         let who = config::claimant(&[], None);
         // This is a stored format: another checksum makes a recipient to which nothing was sent.
         let (kind, name): (&str, OsString) = match (&args.name, &args.command) {
@@ -54,7 +63,13 @@ impl Recipient {
         };
         let pattern = args.r#match.as_deref().unwrap_or("*");
         let identity = [kind.as_bytes(), name.as_bytes(), pattern.as_bytes()].join(&0);
+        let mail = args.command.as_ref().and_then(|command| {
+            let subject = format!("{} {pattern} {}", name.display(), command.display());
+            DailyMail::of_line("dblock-undelivered", &subject, session)
+        });
         Ok(Self {
+            mail,
+            has_delivered: false,
             key: Key::new(format!(
                 "{}{:08x}",
                 Ledger::KEY_PREFIX,
@@ -62,7 +77,7 @@ impl Recipient {
             ))?,
             host: who.host,
             command: args.command.clone(),
-            hidden: config::credential_variables(settings),
+            hidden,
         })
     }
 
@@ -86,14 +101,32 @@ impl Recipient {
     }
 
     /// Delivers a message, and calls `meanwhile` now and then while a command does that.
-    pub(super) fn deliver(&self, message: &Message, meanwhile: impl FnMut()) -> Result<(), Error> {
+    pub(super) fn deliver(
+        &mut self,
+        message: &Message,
+        meanwhile: impl FnMut(),
+    ) -> Result<(), Error> {
         let Some(command) = &self.command else {
             return Ok(output::deliver(message.text_for(screen()))?);
         };
         self.run(command, message, meanwhile).map_err(|why| {
             let subject = message.subject.trim_start_matches("dblock: ").to_owned();
-            Undelivered { why, subject }.into()
-        })
+            Undelivered { why, subject }
+        })?;
+        self.has_delivered = true;
+        Ok(())
+    }
+
+    /// Says that a message has not arrived, unless cron has mailed that today.
+    pub(super) fn report_failure(&self, why: &Error, console: Console) {
+        daily_mail::warn(self.mail.as_ref(), console, why);
+    }
+
+    /// Notes a round without a failure. That shows nothing about a command which has not run.
+    pub(super) fn note_success(&self) {
+        if self.has_delivered {
+            self.mail.iter().for_each(DailyMail::reset);
+        }
     }
 
     fn run(
@@ -110,8 +143,29 @@ impl Recipient {
             ("DBLOCK_SUBJECT", message.subject.clone()),
             ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
         ];
-        let hook = RunningHook::start_with(text.into(), LIMIT, command, self.hidden, &variables)?;
-        hook.wait(meanwhile)
+        // If cron has mailed a failure today, the output waits until the command has succeeded.
+        let is_sent = |mail: &DailyMail| mail.is_sent(clock::host_time(), Duration::ZERO);
+        let holds_back = self.mail.as_ref().is_some_and(is_sent);
+        let held = holds_back
+            .then(|| in_memory("", MFdFlags::MFD_CLOEXEC))
+            .transpose()?;
+        let hook = RunningHook::start_with(
+            text.into(),
+            held.as_ref(),
+            LIMIT,
+            command,
+            self.hidden,
+            &variables,
+        )?;
+        hook.wait(meanwhile)?;
+        if let Some(mut file) = held {
+            let mut printed = Vec::new();
+            file.rewind()
+                .and_then(|()| file.read_to_end(&mut printed))
+                .ok();
+            output::explain(&String::from_utf8_lossy(&printed));
+        }
+        Ok(())
     }
 }
 

@@ -1,20 +1,19 @@
 //! Limits what cron mails during an outage: for each job, this host says so once, and again each day.
 
+use crate::commands::daily_mail::{DailyMail, MailRole, REMARK};
 use crate::commands::refusal::Refused;
-use crate::commands::state_file::StateFile;
 use crate::lease::acquire::Refusal;
 use crate::lock::Key;
 use crate::schedule::Due;
 use crate::store::Endpoint;
-use crate::system::moment::HostTime;
 
 /// The file that has the last start which has reported the outage.
-pub(super) struct OutageMail(StateFile);
+pub(super) struct OutageMail(DailyMail);
 
 impl OutageMail {
     pub(super) fn of(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
         let subject = format!("{} {key}", store.identity());
-        Self(StateFile::about("dblock-outage", host, &[subject]))
+        Self(DailyMail::about("dblock-outage", host, subject))
     }
 
     /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.
@@ -24,32 +23,19 @@ impl OutageMail {
             self.reset();
             return None;
         }
-        let last = self
-            .0
-            .read(|text| text.parse().ok().map(HostTime::from_unix_millis));
-        if last.is_some_and(|started| !due.is_a_day_after(started)) {
-            return Some(MailRole::StaysSilent);
-        }
-        let is_noted = self.0.write(&due.started.unix_millis().to_string());
-        is_noted.then_some(MailRole::Reports)
+        self.0.role_of(due.started, due.period())
     }
 
     /// Notes that the store has answered, so that the next outage is reported at once.
     pub(super) fn reset(&self) {
-        self.0.remove();
+        self.0.reset();
     }
-}
-
-/// Whether a start is the one to report an outage.
-pub(super) enum MailRole {
-    Reports,
-    StaysSilent,
 }
 
 impl MailRole {
     pub(super) fn apply_to(self, refused: &mut Refused) {
         match self {
-            Self::Reports => refused.add_remark("while that lasts, this host says so once a day"),
+            Self::Reports => refused.add_remark(REMARK),
             Self::StaysSilent => refused.is_repeated = true,
         }
     }

@@ -129,13 +129,14 @@ impl Helper {
         remove: &[&str],
         set: &[(&'static str, String)],
     ) -> io::Result<Self> {
-        Self::start_with(Stdio::null(), script, remove, set)
+        Self::start_with(Stdio::null(), None, script, remove, set)
     }
 
-    /// Does the same with this input.
+    /// Does the same with this input, and perhaps with a file for its output.
     #[expect(unsafe_code, reason = "the child sets itself up before exec")]
     pub(crate) fn start_with(
         input: Stdio,
+        output: Option<&fs::File>,
         script: &OsStr,
         remove: &[&str],
         set: &[(&'static str, String)],
@@ -148,6 +149,9 @@ impl Helper {
             .stdin(input)
             .stdout(io::stderr().as_fd().try_clone_to_owned()?)
             .process_group(0);
+        if let Some(file) = output {
+            command.stdout(file.try_clone()?).stderr(file.try_clone()?);
+        }
         // SAFETY: sigaction and setrlimit are async-signal-safe.
         unsafe { command.pre_exec(origin::restore) };
         Ok(Self(command.spawn()?))

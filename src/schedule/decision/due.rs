@@ -74,6 +74,12 @@ pub(in crate::schedule) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) 
     one.max(other).since(one.min(other))
 }
 
+/// Returns whether a start is the nearest to a day after an `earlier` one, or later, if starts are `period`
+/// apart. That also holds when the clocks change.
+pub(crate) fn is_a_day_after(started: HostTime, earlier: HostTime, period: Duration) -> bool {
+    distance(started, earlier) + (period / 2).min(HOUR * 3 / 2) >= DAY
+}
+
 /// One invocation of a scheduled job on one host.
 #[derive(Clone, Debug, Hash)]
 pub struct Due {
@@ -241,9 +247,7 @@ impl Due {
 
     /// Formats a time as in RFC 3339, with the offset of the schedule's zone.
     pub(crate) fn format(&self, moment: HostTime) -> Option<String> {
-        let zone = self
-            .calendar()
-            .map_or_else(clock::zone, Calendar::zone);
+        let zone = self.calendar().map_or_else(clock::zone, Calendar::zone);
         let moment = Timestamp::from_millisecond(moment.unix_millis())
             .ok()?
             .to_zoned_datetime(zone);
@@ -285,9 +289,8 @@ impl Due {
     }
 
     /// Returns whether a line for cron to mail is due again, if the last came from a start at `earlier`.
-    /// That is so for the start that is nearest to a day after it, also when the clocks change.
     pub(crate) fn is_a_day_after(&self, earlier: HostTime) -> bool {
-        distance(self.started, earlier) + (self.period() / 2).min(HOUR * 3 / 2) >= DAY
+        is_a_day_after(self.started, earlier, self.period())
     }
 
     /// Returns whether the next due time is more than a day away, even a day of 25 hours.

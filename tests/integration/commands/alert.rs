@@ -420,7 +420,9 @@ fn a_missing_password_file_is_an_outage_for_alerts_and_metrics() {
     let first = dblock("alert").code(78);
     assert!(first.text().contains("cannot use the store"), "{first:?}");
     dblock("alert").code(78).stdout("");
-    dblock(&format!("metrics --output {}", metrics.display())).code(78);
+    let write_metrics = || dblock(&format!("metrics --output {}", metrics.display())).code(78);
+    write_metrics().says(&["once a day"]);
+    write_metrics().quiet();
     let written = fs::read_to_string(metrics).expect("the metrics");
     assert!(written.contains("\ndblock_up 0\n"), "{written}");
 
@@ -455,4 +457,31 @@ fn advice_about_a_pattern_is_given_as_by_status() {
         let output = fleet.dblock(&format!("{command} -v --match '“backup-*”'"));
         output.code(status).says(&["includes its quotes"]);
     }
+}
+
+#[test]
+fn a_command_that_keeps_failing_is_mailed_once_a_day() {
+    let fleet = Fleet::embedded();
+    fleet.at("01-04 02:00").fails(HOURLY);
+    let works = fleet.store.file("works");
+    let command = format!("--command 'echo sending; test -e {}'", works.display());
+    let fails = |time, options| {
+        let output = fleet
+            .at(time)
+            .alert(&format!("{command} {options}"))
+            .code(69);
+        output
+            .stderr_text()
+            .lines()
+            .filter(|line| *line == "sending" || line.contains("failed"))
+            .count()
+    };
+    assert_eq!(
+        ["01-04 02:05", "01-04 02:10"].map(|time| fails(time, "")),
+        [2, 0]
+    );
+    assert_eq!(fails("01-04 02:15", "--verbose"), 2);
+    assert_eq!(fails("01-05 02:10", ""), 2);
+    fs::write(&works, "").expect("a file");
+    fleet.alert(&command).code(0).says(&["sending"]);
 }

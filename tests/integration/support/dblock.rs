@@ -388,8 +388,15 @@ fn leftovers(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).expect("the directory is there");
     let of_entry = |entry: fs::DirEntry| match &*entry.file_name().to_string_lossy() {
         ".local" | "state" | "dblock" if entry.path().is_dir() => leftovers(&entry.path()),
-        name if name.contains("-memory-") || name.starts_with("dblock-outage-") => Vec::new(),
+        name if name.contains("-memory-") || is_about_mail(name) => Vec::new(),
         _ => vec![entry.path()],
     };
     entries.flatten().flat_map(of_entry).collect()
+}
+
+/// Returns whether a file limits cron's mail to one a day.
+fn is_about_mail(name: &str) -> bool {
+    ["dblock-outage-", "dblock-metrics-", "dblock-undelivered-"]
+        .iter()
+        .any(|prefix| name.starts_with(prefix))
 }

@@ -85,7 +85,10 @@ impl Trial {
         // SQLite's helper files come and go, and no release knows the memory of an alert line.
         files.retain(|path| {
             let path = path.to_string_lossy();
-            !path.ends_with("-wal") && !path.ends_with("-shm") && !path.contains("-memory-")
+            let is_state = ["-memory-", "dblock-metrics-", "dblock-undelivered-"]
+                .iter()
+                .any(|name| path.contains(name));
+            !path.ends_with("-wal") && !path.ends_with("-shm") && !is_state
         });
         let calls = read(&log.join("calls"));
         assert!(!calls.is_empty(), "{} does not call dblock", case.name);

@@ -1,0 +1,72 @@
+//! Limits what cron mails about a lasting cause: this host says so once, and again each day.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use super::session::Session;
+use super::state_file::StateFile;
+use crate::config;
+use crate::output::{self, Console};
+use crate::schedule::is_a_day_after;
+use crate::system::clock;
+use crate::system::moment::HostTime;
+
+pub(super) const REMARK: &str = "while that lasts, this host says so once a day";
+
+/// The file that has the last start which has reported a cause.
+pub(super) struct DailyMail {
+    file: StateFile,
+}
+
+/// Whether a start is the one to report a cause.
+pub(super) enum MailRole {
+    Reports,
+    StaysSilent,
+}
+
+impl DailyMail {
+    pub(super) fn about(prefix: &str, host: &str, subject: String) -> Self {
+        let file = StateFile::about(prefix, host, &[subject]);
+        Self { file }
+    }
+
+    /// Returns the limit for a command without a schedule, unless a person is looking. It goes by what
+    /// the line says about its store, because the settings may be broken.
+    pub(super) fn of_line(prefix: &str, subject: &dyn Display, session: &Session) -> Option<Self> {
+        let is_mailed = !output::is_interactive() && !session.console.verbose;
+        let subject = format!("{} {subject}", session.sources.choice_of_store());
+        is_mailed.then(|| Self::about(prefix, &config::claimant(&[], None).host, subject))
+    }
+
+    /// Returns whether cron has mailed the cause within a day. `period` is the time between two starts,
+    /// or zero if that is unknown.
+    pub(super) fn is_sent(&self, started: HostTime, period: Duration) -> bool {
+        let last = self
+            .file
+            .read(|text| text.parse().ok().map(HostTime::from_unix_millis));
+        last.is_some_and(|last| !is_a_day_after(started, last, period))
+    }
+
+    /// Notes a start that has met the cause. Returns `None` if it cannot be noted, so that each start reports.
+    pub(super) fn role_of(&self, started: HostTime, period: Duration) -> Option<MailRole> {
+        if self.is_sent(started, period) {
+            return Some(MailRole::StaysSilent);
+        }
+        let is_noted = self.file.write(&started.unix_millis().to_string());
+        is_noted.then_some(MailRole::Reports)
+    }
+
+    /// Notes that the cause has gone, so that the next one is reported at once.
+    pub(super) fn reset(&self) {
+        self.file.remove();
+    }
+}
+
+/// Prints the error of a command without a schedule, unless cron has mailed it today.
+pub(super) fn warn(mail: Option<&DailyMail>, console: Console, error: &dyn Display) {
+    match mail.and_then(|mail| mail.role_of(clock::host_time(), Duration::ZERO)) {
+        None => console.warn(&format_args!("{error:#}")),
+        Some(MailRole::Reports) => console.warn(&format_args!("{error:#}; {REMARK}")),
+        Some(MailRole::StaysSilent) => {}
+    }
+}
