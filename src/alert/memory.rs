@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::forgotten::OpenIncidents;
 use super::inhibit::outage::Outage;
 use super::inhibit::restore::{Restore, SeenSuccess};
+use super::lineage::Lineage;
 use crate::health::{Facts, Overview};
 use crate::lock::Key;
 use crate::records::{LedgerEntry, SentAs};
@@ -33,6 +34,9 @@ pub(crate) struct HostMemory {
     pub(super) outage: Option<Outage>,
     successes: BTreeMap<String, SeenSuccess>,
     pub(super) incidents: OpenIncidents,
+    /// Version 0.2.3 has none.
+    #[serde(skip_serializing_if = "Lineage::is_empty")]
+    lineage: Lineage,
 }
 
 /// What may inhibit the alarm about one key.
@@ -43,6 +47,22 @@ pub(super) struct Causes<'a> {
 }
 
 impl HostMemory {
+    /// Returns the memory to go on with, if this one does not know the store, and one of the `others` that
+    /// the line has left for other addresses does.
+    pub(crate) fn predecessor<T>(
+        &self,
+        overview: &Overview,
+        others: impl FnOnce() -> Vec<(T, Self)>,
+    ) -> Option<(T, Self)> {
+        let predates_lineage = self.lineage.is_empty() && !self.successes.is_empty();
+        if predates_lineage || self.lineage.includes(overview) {
+            return None;
+        }
+        let others = others().into_iter();
+        let related = others.filter(|(_, other)| other.lineage.includes(overview));
+        related.max_by_key(|(_, other)| other.last_report)
+    }
+
     /// Notes what the store shows now. `down_since` is the beginning of an outage that ends with this.
     pub(super) fn observe(
         &mut self,
@@ -55,6 +75,7 @@ impl HostMemory {
             let outage = Outage::new(overview, known, (last_seen, noticed), now);
             self.outage = Some(outage.joined_to(self.outage.take()));
         }
+        self.lineage.follow(overview);
         let known_restore = self.last_restore();
         // A job without a schedule has been retired, and is forgotten.
         let mut before = std::mem::take(&mut self.successes);
@@ -108,6 +129,7 @@ impl HostMemory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::health::tests::overview_of;
 
     #[test]
     fn the_stored_format_stays() {
@@ -119,5 +141,28 @@ mod tests {
         );
         let memory: HostMemory = serde_json::from_str(text).expect("JSON");
         assert_eq!(serde_json::to_string(&memory).expect("JSON"), text);
+    }
+
+    #[test]
+    fn the_lineage_is_stored_by_job() {
+        let memory: HostMemory = serde_json::from_str(r#"{"lineage":{"a":[1,2]}}"#).expect("JSON");
+        let text = serde_json::to_string(&memory).expect("JSON");
+        assert!(text.ends_with(r#","lineage":{"a":[1,2]}}"#), "{text}");
+    }
+
+    #[test]
+    fn a_restored_store_is_recognized_and_another_with_the_same_jobs_is_not() {
+        let [backup, later, unrelated] = [(); 3].map(|()| overview_of(&[("k", "daily, ok 1h")]));
+        let mut old = HostMemory::default();
+        for overview in [&backup, &later] {
+            old.observe(overview, &BTreeMap::new(), None, StoreTime::EPOCH);
+        }
+        let goes_on = |own: &HostMemory, overview| {
+            own.predecessor(overview, || vec![((), old.clone())])
+                .is_some()
+        };
+        assert!(goes_on(&HostMemory::default(), &backup));
+        assert!(!goes_on(&HostMemory::default(), &unrelated));
+        assert!(!goes_on(&old, &backup));
     }
 }

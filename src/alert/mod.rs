@@ -16,6 +16,7 @@
 //! | a job succeeds again after due times without a success | `missed.rs` |
 //! | a job with limited tries is started a second time | `restarts.rs` |
 //! | a restore has removed an open incident from the ledger | `forgotten.rs` |
+//! | the store was restored at another address | `lineage.rs` |
 //! | hosts of earlier versions share the recipient | `legacy.rs` |
 //!
 //! `health/` diagnoses a key. Its table in `trouble.rs` makes MISMATCH and MISSED warnings, and all
@@ -38,6 +39,7 @@ mod forgotten;
 mod incident;
 mod inhibit;
 mod legacy;
+mod lineage;
 mod memory;
 mod missed;
 mod notification;

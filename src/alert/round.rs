@@ -104,6 +104,19 @@ impl Round {
         }
     }
 
+    /// Goes on with the two files that the line had for the store's [former address](HostMemory::predecessor).
+    /// Returns the beginning of the outage that has yet to end.
+    pub(crate) fn inherit(
+        &mut self,
+        memory: HostMemory,
+        down_since: Option<HostTime>,
+    ) -> Option<HostTime> {
+        self.memory_at_start.clone_from(&memory);
+        self.memory = memory;
+        self.down_since = down_since.or(self.down_since);
+        self.down_since
+    }
+
     /// Returns the keys to read even if they look well, and how far back to look for failed runs.
     pub(crate) fn keys_to_read(&self, stored: &StoredLedger) -> (Vec<Key>, Duration) {
         let known = stored.ledger.entries().into_keys();

@@ -19,6 +19,7 @@ use crate::alert::{Effects, HostMemory, KeyUpdate, Plan, Reading, Report, Round,
 use crate::cli::AlertArgs;
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
+use crate::health::Overview;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Key, Now, State};
 use crate::output;
@@ -45,7 +46,7 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
     let recipient = Recipient::new(args, hidden, &session)?;
     let settings = session.settings()?;
     let outage_mark = OutageMark::of(&recipient, Some(&*settings.endpoint), &sources);
-    let memory_file = MemoryFile::of(&recipient, &*settings.endpoint);
+    let memory_file = MemoryFile::of(&recipient, settings);
     let mut round = Round::new(
         recipient.key.clone(),
         memory_file.read(),
@@ -185,6 +186,10 @@ impl Host {
         filter.watched_keys = watched_keys.into_iter().collect();
         filter.former_keys = FormerKeys::FailedWithin(unreported_time);
         let mut overview = read_overview_with_output(&mut self.session, filter)?;
+        if self.follow_moved_store(round, &overview) {
+            // The memory says what to read.
+            return self.read_and_plan(round, filter);
+        }
         if let Some(keys) = round.runs_to_read(&overview)? {
             read_runs(&mut self.session, &keys, &mut overview)?;
         }
@@ -199,6 +204,25 @@ impl Host {
             in_use: &in_use,
         };
         Ok(round.plan(reading, clock::host_time()))
+    }
+
+    /// Takes over the line's files from the store's former address. Returns whether there was one.
+    fn follow_moved_store(&mut self, round: &mut Round, overview: &Overview) -> bool {
+        let others = || {
+            self.memory_file
+                .iter()
+                .flat_map(MemoryFile::others)
+                .collect()
+        };
+        let Some((place, memory)) = round.memory.predecessor(overview, others) else {
+            return false;
+        };
+        let former_mark = OutageMark::at(&self.recipient, place);
+        let down_since = round.inherit(memory, former_mark.since());
+        // In this order, because two databases of one server share their mark.
+        former_mark.clear();
+        self.set_outage_mark(down_since);
+        true
     }
 
     fn read_ledger(&mut self) -> Result<StoredLedger, Error> {

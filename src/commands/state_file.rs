@@ -31,15 +31,17 @@ impl StateFile {
 
     /// Returns what `parse` makes of the first copy that it accepts.
     pub(super) fn read<T>(&self, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
-        self.paths.iter().find_map(|path| {
-            // In a shared directory, another user's file must not silence this one's messages.
-            let facts = fs::symlink_metadata(path).ok()?;
-            let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
-            if !is_own {
-                return None;
-            }
-            parse(fs::read_to_string(path).ok()?.trim())
-        })
+        self.paths
+            .iter()
+            .find_map(|path| parse(own_text(path)?.trim()))
+    }
+
+    /// Returns the texts of the files with a prefix, whatever their subjects and hosts.
+    pub(super) fn read_all(prefix: &str) -> Vec<String> {
+        let directories = config::state_directories().into_iter();
+        let entries = directories.flat_map(fs::read_dir).flatten().flatten();
+        let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
+        named.filter_map(|entry| own_text(&entry.path())).collect()
     }
 
     /// Returns whether the line could be written anywhere.
@@ -61,4 +63,11 @@ impl StateFile {
             fs::remove_file(path).ok();
         }
     }
+}
+
+/// In a shared directory, another user's file must not silence this one's messages.
+fn own_text(path: &Path) -> Option<String> {
+    let facts = fs::symlink_metadata(path).ok()?;
+    let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
+    is_own.then(|| fs::read_to_string(path).ok())?
 }

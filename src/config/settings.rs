@@ -29,6 +29,11 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Returns what tells this store from others on the same server.
+    pub(crate) fn database(&self) -> &str {
+        self.address.fields.get(Field::Database).unwrap_or_default()
+    }
+
     /// Returns whether the store is a file, which excludes only the jobs of one host.
     pub(crate) fn is_lock_file(&self) -> bool {
         self.address.fields.get(Field::Path).is_some()

@@ -140,6 +140,11 @@ impl ScheduleRow {
         self.0.grant.owner.predates_grace().then_some(host)
     }
 
+    /// Returns a random number that changes with each success. Only a copy of this store has the same.
+    pub(crate) fn fingerprint(&self) -> u32 {
+        crc32fast::hash(self.0.grant.owner.as_str().as_bytes())
+    }
+
     pub(super) fn note(&self) -> ScheduleNote {
         codec::decode(self.0.claimant.note.as_deref().unwrap_or_default())
     }

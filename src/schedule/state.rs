@@ -20,6 +20,8 @@ pub struct ScheduleState {
     pub(super) evidence: Evidence,
     /// The host of the last success, if it would refuse `--grace`.
     pub(crate) old_host: Option<String>,
+    /// See [`ScheduleRow::fingerprint`].
+    pub(crate) fingerprint: u32,
     /// The answer to a start that has checked in.
     pub(crate) answer: Option<Box<CheckedIn>>,
 }
@@ -67,6 +69,7 @@ impl ScheduleState {
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
             old_host: row.old_host().map(str::to_owned),
+            fingerprint: row.fingerprint(),
             answer: None,
         }
     }

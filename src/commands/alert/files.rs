@@ -1,9 +1,11 @@
 //! The two files of an alert line on its host.
 
+use serde::{Deserialize, Serialize};
+
 use super::recipient::Recipient;
 use crate::alert::HostMemory;
 use crate::commands::state_file::StateFile;
-use crate::config::Sources;
+use crate::config::{Settings, Sources};
 use crate::output::Console;
 use crate::store::Endpoint;
 use crate::system::moment::HostTime;
@@ -29,6 +31,15 @@ impl OutageMark {
         ))
     }
 
+    /// Returns the mark that the line had at a former address of the store.
+    pub(super) fn at(recipient: &Recipient, place: Place) -> Self {
+        Self(StateFile::about(
+            recipient.key.as_str(),
+            &place.host,
+            &[place.server],
+        ))
+    }
+
     /// Returns the beginning of the outage that was sent, if there is one.
     pub(super) fn since(&self) -> Option<HostTime> {
         self.0
@@ -49,28 +60,97 @@ impl OutageMark {
     }
 }
 
+/// The host and the address for which a memory was written.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Place {
+    host: String,
+    server: String,
+    database: String,
+}
+
+/// The contents of a [`MemoryFile`]. Version 0.2.3 writes no place.
+#[derive(Serialize, Deserialize)]
+struct StoredMemory {
+    #[serde(flatten)]
+    memory: HostMemory,
+    place: Option<Place>,
+}
+
+fn parse(text: &str) -> Option<StoredMemory> {
+    serde_json::from_str(text).ok()
+}
+
 /// Has the line's [`HostMemory`]. Without that the line only knows fewer causes, so a file that cannot
 /// be read or written is no error.
-pub(super) struct MemoryFile(StateFile);
+pub(super) struct MemoryFile {
+    file: StateFile,
+    prefix: String,
+    place: Place,
+}
 
 impl MemoryFile {
-    pub(super) fn of(recipient: &Recipient, store: &dyn Endpoint) -> Self {
+    /// The file is named after the server, and also after the database if another has taken that name.
+    pub(super) fn of(recipient: &Recipient, settings: &Settings) -> Self {
         let prefix = format!("{}-memory", recipient.key);
-        Self(StateFile::about(
-            &prefix,
-            &recipient.host,
-            &[store.identity()],
-        ))
+        let place = Place {
+            host: recipient.host.clone(),
+            server: settings.endpoint.identity(),
+            database: settings.database().to_owned(),
+        };
+        let named = |subject| StateFile::about(&prefix, &place.host, &[subject]);
+        let of_server = named(place.server.clone());
+        let of_database = named(format!("{} {}", place.server, place.database));
+        let owner = of_server.read(parse).and_then(|stored| stored.place);
+        let is_taken = owner.is_some_and(|owner| owner != place);
+        let file = if is_taken { of_database } else { of_server };
+        Self {
+            file,
+            prefix,
+            place,
+        }
     }
 
     pub(super) fn read(&self) -> HostMemory {
-        self.0
-            .read(|text| serde_json::from_str(text).ok())
+        self.file
+            .read(parse)
+            .map(|stored| stored.memory)
             .unwrap_or_default()
+    }
+
+    /// Returns what this host remembers for the same recipient at other addresses.
+    pub(super) fn others(&self) -> Vec<(Place, HostMemory)> {
+        let texts = StateFile::read_all(&self.prefix);
+        let stored = texts.iter().filter_map(|text| parse(text));
+        let placed = stored.filter_map(|stored| Some((stored.place?, stored.memory)));
+        let is_other = |place: &Place| place.host == self.place.host && *place != self.place;
+        placed.filter(|(place, _)| is_other(place)).collect()
     }
 
     /// Returns whether it could be written.
     pub(super) fn write(&self, memory: &HostMemory) -> bool {
-        serde_json::to_string(memory).is_ok_and(|json| self.0.write(&json))
+        let stored = StoredMemory {
+            memory: memory.clone(),
+            place: Some(self.place.clone()),
+        };
+        serde_json::to_string(&stored).is_ok_and(|json| self.file.write(&json))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_memory_is_read_with_and_without_its_place() {
+        let old = r#"{"last_report":1,"successes":{"a":{"at":6,"host":"web-1"}}}"#;
+        let new = r#"{"last_report":1,"successes":{"a":{"at":6,"host":"web-1"}},"place":{"host":"web-1","server":"mysql at db:3306","database":"ops"}}"#;
+        let memory: HostMemory = serde_json::from_str(old).expect("JSON");
+        for (text, has_place) in [(old, false), (new, true)] {
+            let stored = parse(text).expect(text);
+            assert_eq!(
+                (&stored.memory, stored.place.is_some()),
+                (&memory, has_place)
+            );
+        }
     }
 }
