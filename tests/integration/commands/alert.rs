@@ -465,23 +465,17 @@ fn a_command_that_keeps_failing_is_mailed_once_a_day() {
     fleet.at("01-04 02:00").fails(HOURLY);
     let works = fleet.store.file("works");
     let command = format!("--command 'echo sending; test -e {}'", works.display());
-    let fails = |time, options| {
-        let output = fleet
+    let alert = |time, options| {
+        let call = fleet
             .at(time)
-            .alert(&format!("{command} {options}"))
-            .code(69);
-        output
-            .stderr_text()
-            .lines()
-            .filter(|line| *line == "sending" || line.contains("failed"))
-            .count()
+            .shell(&format!("dblock {ALERT} {command} {options}"));
+        call.env("XDG_STATE_HOME", fleet.store.file("state")).run()
     };
-    assert_eq!(
-        ["01-04 02:05", "01-04 02:10"].map(|time| fails(time, "")),
-        [2, 0]
-    );
-    assert_eq!(fails("01-04 02:15", "--verbose"), 2);
-    assert_eq!(fails("01-05 02:10", ""), 2);
+    let both = ["sending", "the --command failed"];
+    alert("01-04 02:05", "").code(69).says(&both);
+    alert("01-04 02:10", "").code(69).quiet();
+    alert("01-04 02:15", "--verbose").code(69).says(&both);
+    alert("01-05 02:10", "").code(69).says(&both);
     fs::write(&works, "").expect("a file");
-    fleet.alert(&command).code(0).says(&["sending"]);
+    alert("01-05 02:15", "").code(0).says(&["sending"]);
 }
