@@ -47,6 +47,7 @@ impl KeyCondition {
         let may_recover = facts
             .schedule
             .is_some_and(|state| state.job.may_recover_within_grace());
+        // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
         let may_run_again = facts.host_of_only_run().is_none();
         if kind == Trouble::Failing && may_run_again && (may_recover || is_being_handed_over(facts))
         {

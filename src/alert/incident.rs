@@ -13,7 +13,8 @@ use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Trouble};
 use crate::records::{LedgerEntry, SentAs};
 use crate::system::moment::StoreTime;
 
-/// How long an incident may last before it is sent again.
+/// How long an incident may last before it is sent again. Whatever waits for the next reminder waits
+/// this long too: a gap in `missed.rs`, and the next run after maintenance.
 pub(super) const REMINDER: Duration = Duration::from_secs(24 * 3600);
 
 pub(super) struct Incident<'a> {

@@ -25,7 +25,8 @@
 //! # Adding a rule
 //!
 //! - Whether a diagnosis counts now, or with which severity: `KeyCondition::of`. `metrics` follows.
-//! - When an incident is notified, repeated or ended: an arm in `Incident::advance`.
+//! - When an incident is notified, repeated or ended: an arm in `Incident::advance`. How often it is
+//!   repeated: `Incident::remind_if_due`.
 //! - A notification outside incidents: a variant of [`Notification`], a stage in `update.rs` such as
 //!   `restarts.rs`, and its words in `views/alert/item.rs`. The stage has to record what was sent,
 //!   through a field of [`KeyUpdate`] that `delivery.rs` writes, or each round sends it again.

@@ -12,7 +12,8 @@ pub(super) enum Sent {
     Maintenance(Option<Trouble>),
     /// The store has lost a success of the job.
     Restore(Option<Trouble>),
-    /// Trouble of a critical kind, which was only a warning in this case.
+    /// Trouble of a critical kind, which was only a warning in this case. To ask for any warning, such
+    /// as a MISMATCH, use [`Self::severity`].
     Warning(Option<Trouble>),
     /// Trouble with the severity of its kind.
     Firing(Option<Trouble>),

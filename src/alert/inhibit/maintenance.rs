@@ -1,5 +1,6 @@
 //! Maintenance is a block that has an end. A job that is overdue only because of maintenance is
-//! information and no alarm, during the block and until the job is next due.
+//! information and no alarm, during the block and until the job is next due. A block alone sends
+//! nothing: `health/` says BLOCKED only once the job is overdue.
 
 use super::restore::Restore;
 use crate::alert::notification::Problem;

@@ -2,7 +2,8 @@
 //! commits: this host has seen a success that the store no longer has.
 //!
 //! The job then looks overdue, although it has run. Only a person knows whether its results were
-//! lost too, so nothing here suggests running it again.
+//! lost too, so nothing here suggests running it again. The warning becomes critical if the job then
+//! fails, or misses its next due time.
 
 use serde::{Deserialize, Serialize};
 
