@@ -91,6 +91,7 @@ pub(super) fn lease(token: u64, minutes: u32) -> Holder {
         slots: 1,
         claimant: Claimant {
             host: "web-1".into(),
+            command: "report".into(),
             ..Claimant::default()
         },
         acquired_at: None,

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::decision::due::Due;
 use super::decision::job::ScheduledJob;
-use super::decision::progress::{has_block_or_unreleased_lease, may_have_job};
+use super::decision::progress::{is_held_back, may_have_job};
 use super::decision::start::Trigger;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Now, to_millis};
+use crate::lock::{Holder, Now, State, to_millis};
 use crate::records::{Resolved, ScheduleRow, mark_gap_notified};
 use crate::system::moment::StoreTime;
 
@@ -52,10 +52,13 @@ pub(crate) fn resolve(
 impl ScheduledJob {
     /// Returns whether the job has a due time without a success that is not simply still to be run.
     pub(crate) fn has_troubled_due_time(&self, holders: &[Holder]) -> bool {
-        let is_held_back = has_block_or_unreleased_lease(holders) || self.last_run_has_no_result();
+        let has_died =
+            |row: &Holder| row.state == State::Expired && self.is_lease_of_job(row, None);
+        let is_hindered =
+            is_held_back(holders) || self.last_run_has_no_result() || holders.iter().any(has_died);
         self.is_overdue()
             || self.failed_at().is_some()
-            || (is_held_back && self.due_at() <= self.now)
+            || (is_hindered && self.due_at() <= self.now)
     }
 
     /// Returns the latest due time, or the one before it if the latest may yet get its first run.
@@ -65,8 +68,13 @@ impl ScheduledJob {
             None => self.latest_time_of_interval(),
         };
         let latest = Due::starting_at(self.every(), at.taken_as_host_time());
-        let was_tried = self.tried(&latest).is_some() || self.records.run_for(&latest).is_some();
-        if was_tried || has_block_or_unreleased_lease(holders) || self.is_past_grace(at, self.now) {
+        let has_died = |row: &Holder| {
+            row.state == State::Expired && self.is_lease_for(&latest, row, self.now.since(at))
+        };
+        let was_tried = self.tried(&latest).is_some()
+            || self.records.run_for(&latest).is_some()
+            || holders.iter().any(has_died);
+        if was_tried || is_held_back(holders) || self.is_past_grace(at, self.now) {
             latest
         } else {
             Due::starting_at(self.every(), latest.previous)
@@ -91,5 +99,26 @@ impl ScheduledJob {
             .last_duration()
             .filter(|took| *took < due.period());
         (due.at.taken_as_store_time() + took.unwrap_or_default()).min(self.now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Token;
+    use crate::schedule::fixtures::{TestKey, hourly, now};
+    use crate::schedule::{SkipReason, Stage};
+
+    #[test]
+    fn a_dead_run_is_resolved_without_the_due_time_after_it() {
+        let is_dropped = |died_at| {
+            let mut key = TestKey::with_successes(&[60]);
+            key.check_in(&hourly(died_at), Stage::Granted(Token(2)), died_at);
+            key.hold(died_at);
+            resolve(&mut key.rows, "ann", "by hand", now(185)).expect("no run");
+            let skip_reason = key.arrive(&hourly(186)).skip_reason;
+            matches!(skip_reason, Some(SkipReason::Resolved { .. }))
+        };
+        assert_eq!([120, 180].map(is_dropped), [false, true]);
     }
 }

@@ -1,46 +1,77 @@
-//! Whether a run is in progress. The readings differ in the rows that they count:
-//!
-//! | reading | a run that renews | a silent or revoked run | `acquire` | a block | closing | expired |
-//! |---|---|---|---|---|---|---|
-//! | [`renewing_run`] | yes | | | | | |
-//! | [`may_have_job`] | yes | yes | | | | |
-//! | [`has_live_lease`] | yes | yes | yes | | | |
-//! | [`refuses_requests`] | yes | yes | yes | yes | yes | |
-//! | [`has_block_or_unreleased_lease`] | yes | yes | yes | yes | | yes |
-//!
-//! None of them asks whether the lease belongs to the scheduled job, or to another command on its key.
+//! Whether a run of the job is in progress. Other commands may use the key too, and a dead host's lease
+//! stays, so a lease proves nothing until [`ScheduledJob::is_lease_of_job`] has said whose it is.
 
 use std::time::Duration;
 
-use super::due::{DAY, MINUTE};
+use super::due::{DAY, Due, MINUTE};
+use super::job::ScheduledJob;
 use crate::lock::{Holder, Kind, State, Terms};
+use crate::records::JobIdentity;
 
+impl ScheduledJob {
+    /// Returns whether a lease, in whatever state, is that of a run of this job. `start` adds its own
+    /// command to the one that has run last.
+    pub(in crate::schedule) fn is_lease_of_job(&self, row: &Holder, start: Option<&Due>) -> bool {
+        let last_run = self.records.last_run();
+        // A run records its beginning only after the grant, and not at all without `--every`.
+        let has_command_of = |job: &JobIdentity| {
+            let who = &row.claimant;
+            JobIdentity::new(who, &who.command, job.schema.as_deref()).id == job.id
+        };
+        // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
+        let may_be_job = row.grant.owner.predates_grace()
+            || last_run.is_some_and(|run| run.token == row.grant.token || has_command_of(&run.job))
+            || start.is_some_and(|due| has_command_of(&due.identity.job));
+        row.kind == Kind::Run && !row.is_shared() && may_be_job
+    }
+
+    /// Returns whether a lease of the job, in whatever state, was granted for the due time of a start.
+    pub(in crate::schedule) fn is_lease_for(
+        &self,
+        due: &Due,
+        row: &Holder,
+        waited: Duration,
+    ) -> bool {
+        // A run that started well before this due time may be a late run for the previous one.
+        let is_recent = due.is_interval() || row.held < waited + due.delay() + due.period() / 10;
+        is_recent && due.is_within_reach(row.held, waited) && self.is_lease_of_job(row, Some(due))
+    }
+}
+
+impl Due {
+    /// Returns whether a lease is young enough to be that of a run for this due time. That is reason
+    /// enough to stand by, but not to leave the job to it.
+    pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
+        row.state == State::Held && row.kind == Kind::Run && self.is_within_reach(row.held, waited)
+    }
+
+    fn is_within_reach(&self, held: Duration, waited: Duration) -> bool {
+        held < waited + self.started.since(self.earliest())
+    }
+}
+
+/// Returns a run of any command that renews its lease.
 pub(in crate::schedule) fn renewing_run(holders: &[Holder]) -> Option<&Holder> {
     holders.iter().find(|row| row.is_running())
 }
 
+/// Includes a run that is silent or revoked, because its processes may still be there.
 pub(crate) fn may_have_job(row: &Holder) -> bool {
     row.state.is_live() && row.kind == Kind::Run
-}
-
-pub(super) fn has_live_lease(holders: &[Holder]) -> bool {
-    holders.iter().any(|row| row.state.is_live())
 }
 
 pub(super) fn refuses_requests(holders: &[Holder]) -> bool {
     holders.iter().any(|row| row.excludes(&Terms::default()))
 }
 
-pub(in crate::schedule) fn has_block_or_unreleased_lease(holders: &[Holder]) -> bool {
-    let is_released = |row: &Holder| matches!(row.state, State::Done | State::Closing);
-    !holders.iter().all(is_released)
+/// Returns whether a block or a lease keeps the job from beginning. The next start takes an expired one over.
+pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
+    holders
+        .iter()
+        .any(|row| row.state.is_live() || row.state == State::Blocked)
 }
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
-///
-/// A start and `ScheduledJob::has_timely_run` compare a run with the last success alone. `Facts::stuck_run`
-/// also allows for the history's median, the longest recent success and `--timeout`, so a run may be
-/// overdue without being stuck.
 pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
     held <= usually.map_or(DAY, |usual| usual * 3 + MINUTE)
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::due::{Due, Every, TRIAL};
 use super::job::ScheduledJob;
-use super::progress::{has_live_lease, is_usual, refuses_requests, renewing_run};
+use super::progress::{is_usual, refuses_requests, renewing_run};
 use super::start::Trigger;
-use crate::lock::{Holder, Kind, State};
+use crate::lock::{Holder, State};
 use crate::records::journal::DueRecord;
 
 /// The reason for skipping a job that is due.
@@ -161,9 +161,10 @@ impl ScheduledJob {
         let unsettled = self.tried(due).filter(|tried| !tried.is_settled);
         let failures = unsettled.map_or(0, |tried| tried.failures);
         // A run without a result was interrupted, unless it still has its lease.
+        let is_running = |row: &Holder| row.state.is_live() && self.is_lease_of_job(row, Some(due));
         let interruptions = self
             .runs_without_result(due)
-            .saturating_sub(has_live_lease(rows).into());
+            .saturating_sub(rows.iter().any(is_running).into());
         // The first interruption uses up no try, because it need not be the job's fault.
         let used = failures.saturating_add(interruptions.saturating_sub(1));
         if used < tries {
@@ -174,31 +175,21 @@ impl ScheduledJob {
         ))
     }
 
-    /// Finds a run that renews its lease. Whether the run is for this due time is judged by its age alone.
+    /// Finds a run of the job that renews its lease. Any other command is merely in the way.
     fn skip_for_renewing_run(
         &self,
         due: &Due,
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        let run = renewing_run(rows)?;
-        // A run that started well before this due time may be a late run for the previous one.
-        let is_recent = due.is_interval() || run.held < waited + due.delay() + due.period() / 10;
-        if is_recent && due.is_run_by(run, waited) {
+        let run = renewing_run(rows).filter(|run| self.is_lease_of_job(run, Some(due)))?;
+        if self.is_lease_for(due, run, waited) {
             Some(SkipReason::Running)
         } else if is_usual(run.held, self.records.last_duration()) {
             Some(SkipReason::Overrun)
         } else {
             None
         }
-    }
-}
-
-impl Due {
-    /// Returns whether a lease was granted to a run for this due time.
-    pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
-        let window = waited + self.started.since(self.earliest());
-        row.state == State::Held && row.kind == Kind::Run && row.held < window
     }
 }
 
@@ -318,5 +309,25 @@ mod tests {
         success.remaining = 23 * HOUR;
         let skip_reason = without_records().skip_reason(&interval(0), &[success], Duration::ZERO);
         assert_eq!(skip_reason, None);
+    }
+
+    #[test]
+    fn another_command_on_the_key_neither_serves_nor_excuses_a_due_time() {
+        let mut key = TestKey::with_successes(&[60]);
+        let reason = |key: &TestKey, minutes| {
+            let mut other = lease(2, minutes);
+            other.claimant.command = "vacuum".into();
+            key.state(121)
+                .job
+                .skip_reason(&hourly(120), &[other], MINUTE)
+        };
+        assert_eq!([1, 20].map(|minutes| reason(&key, minutes)), [None, None]);
+        // A host's command may differ, if its run is recorded.
+        key.check_in(
+            &start("web-2", "report --local", 120),
+            Stage::Granted(Token(2)),
+            120,
+        );
+        assert_eq!(reason(&key, 1), Some(SkipReason::Running));
     }
 }
