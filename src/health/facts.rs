@@ -9,7 +9,7 @@ use crate::output::Suggester;
 use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
 use crate::records::Resolution;
-use crate::schedule::{ScheduleState, is_usual};
+use crate::schedule::{ScheduleState, is_too_long, is_usual};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Everything known about a key.
@@ -43,12 +43,10 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns a slow run that nothing explains: no recent success of about its length, no runs that
-    /// were merely stopped early, and no `--timeout` of its own. `has_timely_run`, which keeps a job from
-    /// being overdue, is stricter: see [`is_usual`].
+    /// were merely stopped early, and no `--timeout` of its own.
     pub(crate) fn stuck_run(&self) -> Option<&Holder> {
         let run = self.slow_run().and(self.run_beyond(self.usual()))?;
-        let is_allowed = remaining_time_limit(run).is_some_and(|limit| limit.is_own);
-        (!is_allowed && !is_usual(run.held, self.longest_success())).then_some(run)
+        is_too_long(run, self.longest_success()).then_some(run)
     }
 
     fn run_beyond(&self, usual: Option<Duration>) -> Option<&Holder> {

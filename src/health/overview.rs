@@ -104,6 +104,14 @@ impl Overview {
 
     /// Diagnoses every key.
     pub(crate) fn judge(&mut self) {
+        let mut schedules = std::mem::take(&mut self.schedules);
+        for state in &mut schedules {
+            let key = state.job.key();
+            let longest = self.pasts.get(key).and_then(|past| past.longest);
+            let holders = self.rows_of(key);
+            state.allow_for_history(longest, holders);
+        }
+        self.schedules = schedules;
         let diagnosed =
             |key: &Key| diagnose(self.facts(key)).map(|diagnosis| (key.clone(), diagnosis));
         self.diagnoses = self.keys().into_iter().filter_map(diagnosed).collect();

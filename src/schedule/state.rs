@@ -1,9 +1,10 @@
 //! All that is stored about a scheduled job.
 
+use std::time::Duration;
+
 use super::advice::{Advice, Evidence, Remarks};
 use super::decision::due::Due;
 use super::decision::job::ScheduledJob;
-use super::decision::progress::renewing_run;
 use super::decision::skip_reason::SkipReason;
 use crate::lock::rules::Rows;
 use crate::lock::{Holder, Now, Row};
@@ -64,21 +65,29 @@ impl ScheduleState {
 
     /// `row` may be one that is not yet among the key's `rows`.
     pub(super) fn from_records(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
-        Self {
+        let mut state = Self {
             job: ScheduledJob::read(row, rows, now),
             coverage: Coverage::read(rows),
             evidence: Evidence::read(rows),
             old_host: row.old_host().map(str::to_owned),
             fingerprint: row.fingerprint(),
             answer: None,
-        }
+        };
+        state.job.longest_success = state.longest_success();
+        state
     }
 
     /// Returns the state of a job whose key has these leases. A run in progress may keep the job from
     /// being overdue.
     pub(crate) fn with_holders(mut self, holders: &[Holder]) -> Self {
-        self.job.running = renewing_run(holders).map(|run| run.held);
+        self.job.note_holders(holders);
         self
+    }
+
+    /// Judges the run in progress again, by the `longest` recent success in the history too.
+    pub(crate) fn allow_for_history(&mut self, longest: Option<Duration>, holders: &[Holder]) {
+        self.job.longest_success = self.job.longest_success.max(longest);
+        self.job.note_holders(holders);
     }
 
     /// Chooses among the answers to one check-in. A server of a quorum may have missed the last runs.

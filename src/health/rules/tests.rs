@@ -107,6 +107,16 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     length: age,
                     is_own: event == "own-timeout",
                 });
+                // The owner is now of this version, which records the beginning of a run.
+                if let Some(every) = every.clone() {
+                    let call = CheckIn {
+                        key: key.clone(),
+                        due: Due::new(every, ago(run.held)),
+                        waited: Duration::ZERO,
+                        stage: Stage::Granted(run.grant.token),
+                    };
+                    call.apply(&mut noted, now(ago(run.held)));
+                }
             }
             "slot" => overview.rows.push(Holder {
                 slots: 3,
@@ -284,6 +294,9 @@ fn healthy_key_has_no_diagnosis() {
         "cron, ok 29h, failed 5h, held 1m",
         "ok 5d, ok 4d, ok 3d, held 2h",
         "ok 5d, long 4d, ok 3d, ok 2d, held 12h",
+        "daily, long 3d, ok 2d, ok 32h, held 8h",
+        "daily, unnoted, long 3d, daily, ok 2d, ok 32h, held 8h",
+        "daily, ok 32h, held 8h, own-timeout 12h",
         "held 30d",
         "hand 30d",
         "ok 2h, failed 1h",

@@ -20,6 +20,10 @@ pub(crate) struct ScheduledJob {
     pub(crate) now: StoreTime,
     /// The age of the run in progress. The records alone show none: see `ScheduleState::with_holders`.
     pub(in crate::schedule) running: Option<Duration>,
+    /// Whether that run is past the time for which it keeps the job from being overdue.
+    pub(super) has_run_too_long: bool,
+    /// The longest recent success in the coverage, or in the history once that has been read.
+    pub(in crate::schedule) longest_success: Option<Duration>,
     pub(crate) records: JobRecords,
 }
 
@@ -37,6 +41,8 @@ impl ScheduledJob {
             calendar: calendar.map(|it| it.or_at_offset(records.zone_offset(), next_due)),
             now,
             running: None,
+            has_run_too_long: false,
+            longest_success: None,
             records,
         }
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::calendar::Calendar;
 use super::due::{Due, MINUTE, default_grace};
 use super::job::ScheduledJob;
-use super::progress::is_usual;
 use crate::lock::to_millis;
 use crate::system::moment::{Clock, Moment, StoreTime};
 
@@ -46,14 +45,14 @@ impl ScheduledJob {
         Some(self.due_at())
     }
 
-    /// Returns whether a run is in progress that began within half a period after `due`, and is
-    /// takes its [usual](is_usual) time.
+    /// Returns whether a run is in progress that began within half a period after `due`, and takes
+    /// its usual time.
     pub(in crate::schedule) fn has_timely_run(&self, due: StoreTime) -> bool {
         let Some(held) = self.running else {
             return false;
         };
         let began_in_time = self.now.since(due) < held + self.period(due) / 2;
-        began_in_time && is_usual(held, self.records.last_duration())
+        began_in_time && !self.has_run_too_long
     }
 
     /// Returns the first due time without a success, which may lie in the future.

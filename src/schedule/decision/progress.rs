@@ -1,5 +1,5 @@
-//! Whether a run of the job is in progress. Other commands may use the key too, and a dead host's lease
-//! stays, so a lease proves nothing until [`ScheduledJob::is_lease_of_job`] has said whose it is.
+//! Whether a run of the job is in progress, and takes its usual time. Other commands may use the key too,
+//! and a dead host's lease stays, so [`ScheduledJob::is_lease_of_job`] has to say whose a lease is.
 
 use std::time::Duration;
 
@@ -36,6 +36,29 @@ impl ScheduledJob {
         let is_recent = due.is_interval() || row.held < waited + due.delay() + due.period() / 10;
         is_recent && due.is_within_reach(row.held, waited) && self.is_lease_of_job(row, Some(due))
     }
+
+    /// Returns whether a run of the job is not [stuck](is_too_long). Before the first success, nothing
+    /// shows what is usual, and a run gets one day.
+    pub(super) fn takes_usual_time(&self, run: &Holder) -> bool {
+        match self.records.last_duration() {
+            Some(last) => !is_too_long(run, self.longest_success.max(Some(last))),
+            None => is_usual(run.held, None),
+        }
+    }
+
+    /// Notes the run that holds the key, which may keep the job from being overdue.
+    pub(in crate::schedule) fn note_holders(&mut self, holders: &[Holder]) {
+        let run = renewing_run(holders);
+        self.running = run.map(|run| run.held);
+        self.has_run_too_long = run.is_some_and(|run| {
+            if self.is_lease_of_job(run, None) {
+                !self.takes_usual_time(run)
+            } else {
+                // However long another command may take, the job does not run meanwhile.
+                !is_usual(run.held, self.records.last_duration())
+            }
+        });
+    }
 }
 
 impl Due {
@@ -69,6 +92,14 @@ pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
     holders
         .iter()
         .any(|row| row.state.is_live() || row.state == State::Blocked)
+}
+
+/// Returns whether neither the `longest` recent success nor a `--timeout` of its own explains a run's length.
+/// Such a run is STUCK, lets its job become overdue, and makes the starts that it turns away say so.
+pub(crate) fn is_too_long(run: &Holder, longest: Option<Duration>) -> bool {
+    let limit = run.grant.owner.time_limit();
+    let is_allowed = limit.is_some_and(|limit| limit.is_own && run.held <= limit.length);
+    !is_allowed && !is_usual(run.held, longest)
 }
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::due::{Due, Every, TRIAL};
 use super::job::ScheduledJob;
-use super::progress::{is_usual, refuses_requests, renewing_run};
+use super::progress::{refuses_requests, renewing_run};
 use super::start::Trigger;
 use crate::lock::{Holder, State};
 use crate::records::journal::DueRecord;
@@ -185,7 +185,7 @@ impl ScheduledJob {
         let run = renewing_run(rows).filter(|run| self.is_lease_of_job(run, Some(due)))?;
         if self.is_lease_for(due, run, waited) {
             Some(SkipReason::Running)
-        } else if is_usual(run.held, self.records.last_duration()) {
+        } else if self.takes_usual_time(run) {
             Some(SkipReason::Overrun)
         } else {
             None
@@ -265,7 +265,7 @@ mod tests {
             let running = lease(2, minute + 30 - 180);
             let mut state = key.state(minute + 30);
             assert!(state.job.is_overdue(), "without the run");
-            state.job.running = Some(running.held);
+            state.job.note_holders(std::slice::from_ref(&running));
             assert_eq!(state.job.is_overdue(), skip_reason.is_none());
             assert_eq!(
                 state
@@ -329,5 +329,33 @@ mod tests {
             120,
         );
         assert_eq!(reason(&key, 1), Some(SkipReason::Running));
+    }
+
+    #[test]
+    fn a_long_run_after_a_quick_one_is_overdue_only_once_it_is_stuck() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 40), 0, &hourly(60), 100);
+        key.check_out(&lease(2, 0), 0, &hourly(120), 120);
+        key.check_in(&hourly(180), Stage::Granted(Token(3)), 180);
+        let judged = |run: Holder| {
+            let minutes = u32::try_from(run.held.as_secs() / 60).expect("a short run");
+            let rows = [run];
+            let job = key.state(180 + minutes).with_holders(&rows).job;
+            let is_excused = job.skip_reason(&hourly(180 + minutes), &rows, Duration::ZERO);
+            (job.is_overdue(), is_excused.is_some())
+        };
+        assert_eq!(judged(lease(3, 121)), (false, true));
+        assert_eq!(judged(lease(3, 122)), (true, false));
+
+        let mut limited = lease(3, 122);
+        limited.grant.owner = limited.grant.owner.with_time_limit(crate::lock::TimeLimit {
+            length: 6 * HOUR,
+            is_own: true,
+        });
+        assert_eq!(judged(limited), (false, true));
+
+        let mut other = lease(4, 40);
+        other.claimant.command = "vacuum".into();
+        assert_eq!(judged(other), (true, false));
     }
 }

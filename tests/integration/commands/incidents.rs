@@ -392,11 +392,16 @@ fn a_run_that_hangs_after_an_outage_is_not_excused_for_ever() {
     let mut run = site.0.cron(&options, &format!("echo $$; {}", gate.wait()));
     run.job();
     assert_eq!(site.kinds("01-05 03:35"), NOTHING);
-    let two_hours = 2 * 3600 * 1000;
-    site.0.store.query(&format!(
-        "UPDATE dblock_lock SET granted_at=granted_at-{two_hours} WHERE slot=0"
-    ));
-    site.only("01-05 05:35", "trouble critical job");
+    let age_by = |hours: u64| {
+        let millis = hours * 3600 * 1000;
+        site.0.store.query(&format!(
+            "UPDATE dblock_lock SET granted_at=granted_at-{millis} WHERE slot=0"
+        ));
+    };
+    age_by(2);
+    assert_eq!(site.kinds("01-05 05:35"), NOTHING, "within its --timeout");
+    age_by(12);
+    site.only("01-05 17:35", "trouble critical job");
     gate.open();
     run.wait().code(0);
 }
