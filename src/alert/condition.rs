@@ -19,7 +19,7 @@ pub(super) enum KeyCondition {
     Restored(Problem),
     /// The job is overdue because of maintenance. Information.
     Paused(Problem),
-    /// The same, but the last run has failed. Critical.
+    /// The same, but the last run has failed or was interrupted. Critical.
     FailedAndPaused(Problem),
     /// The job is not well, but may yet be without anybody's help. No incident begins or ends.
     Undecided,
@@ -55,12 +55,15 @@ impl KeyCondition {
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
             let mut problem = Problem::planned(planned);
-            if !facts.has_failed() {
+            // The block hides the diagnosis of a run that has ended badly before or during the block.
+            problem.diagnosis.headline += if facts.has_dead_run() {
+                ", and its last run was interrupted"
+            } else if facts.has_failed() {
+                ", and its last run has failed"
+            } else {
                 return Self::Paused(problem);
-            }
-            // The block hides the diagnosis of a run that has failed before or during the block.
+            };
             problem.severity = AlertSeverity::Critical;
-            problem.diagnosis.headline += ", and its last run has failed";
             return Self::FailedAndPaused(problem);
         }
         let restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {

@@ -240,3 +240,9 @@ fn a_service_has_recovered_once_it_has_run_for_hours() {
         "recovered from FAILING"
     );
 }
+
+#[test]
+fn maintenance_hides_no_dead_host() {
+    let sent = Recipient::default().after(5, "daily, ok 3d, expired 2d, paused 49h");
+    assert_eq!(sent, "BLOCKED Critical");
+}

@@ -160,7 +160,7 @@ impl Refused {
                     ..Self::busy(claim, mismatch, rows.first())
                 };
             }
-            let busy = Self::busy(
+            let mut busy = Self::busy(
                 claim,
                 output::skipped(key, due, skip_reason, rows),
                 rows.first(),
@@ -172,7 +172,13 @@ impl Refused {
                 SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
                 SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
                 SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
-                    let notifies_cron = remarks.reports_last_try;
+                    let was_interrupted = due.admission.reports_interruption;
+                    if was_interrupted {
+                        busy.advice =
+                            ". The last run was interrupted, so its work may be half done"
+                                .to_owned();
+                    }
+                    let notifies_cron = remarks.reports_last_try || was_interrupted;
                     (RefusalKind::OutOfTries { notifies_cron }, busy.exit)
                 }
             };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::deadlock::Deadlock;
 use super::past::{Past, Success};
-use crate::lock::{Claimant, Holder, Key, State, TimeLimit, Waiter};
+use crate::lock::{Claimant, Holder, Key, Kind, State, TimeLimit, Waiter};
 use crate::output::Suggester;
 use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
@@ -146,6 +146,13 @@ impl<'a> Facts<'a> {
     pub(crate) fn has_failed(&self) -> bool {
         let in_schedule = self.schedule.and_then(|state| state.job.failed_at());
         self.recorded_failure().or(in_schedule).is_some()
+    }
+
+    /// Returns whether a run has let its lease expire, and nobody has recorded its end yet.
+    pub(crate) fn has_dead_run(&self) -> bool {
+        self.rows
+            .iter()
+            .any(|row| row.state == State::Expired && row.kind == Kind::Run)
     }
 
     /// Returns the host of a run with `--at-most-once` whose due time has had no success.

@@ -82,7 +82,7 @@ pub(crate) struct Maintenance {
     pub reporter: Option<i64>,
 }
 
-/// The last start that has reported to cron that a run hangs.
+/// The last start that has reported to cron that a run hangs, or was interrupted and gets no other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HangReport {

@@ -68,6 +68,7 @@ impl ScheduleState {
         let mut observer = Observer::new(&mut self.job, &mut self.evidence);
         let mut remarks = observer.observe(stage, &decision, &holders);
         let mut due = decision.due.clone();
+        self.exclude_interrupted_run_from_maintenance(&holders);
         if let Some(token) = decision.begins_run(stage) {
             self.job.begin_run(&mut due, token);
         }
@@ -83,6 +84,10 @@ impl ScheduleState {
             } else {
                 self.has_reported_hang(&due, &holders)
             };
+        let skip_reason = decision.skip_reason.as_ref();
+        due.admission.reports_interruption = skip_reason.is_some_and(SkipReason::is_out_of_tries)
+            && !due.trigger.is_manual()
+            && self.reports_abandoned_run(&due, &holders);
         remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
             due,
@@ -93,15 +98,15 @@ impl ScheduleState {
         }
     }
 
-    /// Returns the records with the end of a dead run that `--at-most-once` keeps this start from taking over. The
+    /// Returns the records with the end of a dead run that this start may not take over. The
     /// start has replaced its lease, which in a store without a history was the only trace of it.
     fn records_after_abandoned_run(&self, stage: Stage, answer: &CheckedIn) -> Option<JobRecords> {
-        let (Stage::Granted(_), Some(SkipReason::AlreadyStarted { .. })) =
-            (stage, &answer.skip_reason)
-        else {
+        let skip_reason = answer.skip_reason.as_ref()?;
+        let is_forbidden = skip_reason.is_out_of_tries() || *skip_reason == SkipReason::TooLate;
+        if !matches!(stage, Stage::Granted(_)) || !is_forbidden {
             return None;
-        };
-        let run = self.job.run_to_take_over(&answer.due)?;
+        }
+        let run = self.job.interrupted_run_for(&answer.due, &[])?;
         (run.token > self.job.records.last_ended()).then(|| {
             let mut job = self.job.clone();
             job.open_due_time(&answer.due);
@@ -115,7 +120,7 @@ impl ScheduledJob {
     /// Records that a start begins its run, and gives the start the host that it takes over from.
     pub(super) fn begin_run(&mut self, due: &mut Due, token: Token) {
         let (is_manual, limits_starts) = (due.trigger.is_manual(), due.policy.limits_starts());
-        if let Some(run) = self.run_to_take_over(due) {
+        if let Some(run) = self.interrupted_run_for(due, &[]) {
             self.records
                 .add_restart(&run, due.host(), is_manual, limits_starts);
             due.admission.restart_of = Some(run.job.host);
@@ -221,5 +226,50 @@ mod tests {
             key.arrive(&hourly(180)).due.admission.last_due,
             Some(at(60))
         );
+    }
+
+    #[test]
+    fn one_start_reports_an_interrupted_run_that_gets_no_other() {
+        let once = |host, id| {
+            let mut due = crate::schedule::fixtures::start(host, "report", 60);
+            (due.policy.at_most_once, due.identity.id) = (true, id);
+            due
+        };
+        for stage in [Stage::Arriving, Stage::Polling, Stage::Granted(Token(2))] {
+            let mut key = TestKey::default();
+            key.check_in(&once("web-1", 1), Stage::Granted(Token(1)), 60);
+            let reports = [("web-2", 2), ("web-2", 2), ("web-3", 3)].map(|(host, id)| {
+                let answer = key.check_in(&once(host, id), stage, 60);
+                answer.due.admission.reports_interruption
+            });
+            assert_eq!(reports, [true, true, false], "{stage:?}");
+        }
+        let mut key = TestKey::default();
+        key.run(&once("web-1", 1), 3);
+        assert!(
+            !key.arrive(&once("web-2", 2))
+                .due
+                .admission
+                .reports_interruption
+        );
+    }
+
+    #[test]
+    fn a_dead_run_is_recorded_as_interrupted_if_it_is_too_late_for_another() {
+        let mut key = TestKey::with_successes(&[60]);
+        key.check_in(&hourly(120), Stage::Granted(Token(2)), 120);
+        let mut late = hourly(130);
+        late.policy.latest_start = Some(std::time::Duration::from_secs(60));
+        key.check_in(&late, Stage::Granted(Token(3)), 130);
+        assert!(key.state(131).job.has_recorded_interruption());
+    }
+
+    #[test]
+    fn a_manual_run_that_is_stopped_is_interrupted_too() {
+        let mut key = TestKey::default();
+        let mut due = hourly(60);
+        (due.trigger, due.course) = (Trigger::Terminal, crate::records::Course::Interrupted);
+        key.run(&due, 143);
+        assert!(key.state(61).job.has_recorded_interruption());
     }
 }

@@ -33,7 +33,8 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
 pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     let is_unscheduled_success = entry.succeeded() && entry.every.is_none();
     // The missed due times have to be counted from the success that this one replaces.
-    if is_unscheduled_success && let Some(before) = ScheduleState::of(rows, now) {
+    if is_unscheduled_success && let Some(mut before) = ScheduleState::of(rows, now) {
+        before.exclude_interrupted_run_from_maintenance(&rules::holders(rows, now));
         let began = before.job.now - entry.held;
         let due = Due::starting_at(before.job.every(), began.taken_as_host_time());
         JobRecords::update(rows, now, |records| {

@@ -1,39 +1,48 @@
 //! A run that hangs turns away every start on every host. One of them says so to cron, once a day.
+//! The same record lets one start say that an interrupted run is not started again.
 
 use super::decision::due::Due;
 use super::decision::progress::renewing_run;
 use super::state::ScheduleState;
-use crate::lock::Holder;
+use crate::lock::{Holder, Token};
 use crate::records::coverage::HangReport;
 
 impl ScheduleState {
-    /// Forgets the report of a run that has ended.
+    /// Forgets the report of a run that has finished, or that another has followed.
     pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
-        let still_hangs = |report: &HangReport| {
+        let interrupted = self.job.interrupted_run(holders).map(|run| run.token.0);
+        let is_current = |report: &HangReport| {
             let mut leases = holders.iter().filter(|row| row.state.is_live());
-            leases.any(|row| row.grant.token.0 == report.token)
+            interrupted == Some(report.token) || leases.any(|row| row.grant.token.0 == report.token)
         };
-        self.coverage.hang = self.coverage.hang.filter(still_hangs);
+        self.coverage.hang = self.coverage.hang.filter(is_current);
     }
 
     /// Returns whether another start has lately reported the run that makes this one give up. If none
     /// has, this one is recorded as doing so.
     pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        let Some(run) = renewing_run(holders) else {
-            return false;
-        };
+        renewing_run(holders).is_some_and(|run| !self.reports(run.grant.token, due))
+    }
+
+    /// Returns whether a start that may not run the job is the one to say that its run was interrupted.
+    pub(super) fn reports_abandoned_run(&mut self, due: &Due, holders: &[Holder]) -> bool {
+        let run = self.job.interrupted_run_for(due, holders);
+        run.is_some_and(|run| self.reports(run.token, due))
+    }
+
+    fn reports(&mut self, run: Token, due: &Due) -> bool {
         let recent = self
             .coverage
             .hang
-            .filter(|report| !due.is_a_day_after(report.started));
+            .filter(|report| report.token == run.0 && !due.is_a_day_after(report.started));
         let report = recent.unwrap_or(HangReport {
-            token: run.grant.token.0,
+            token: run.0,
             reporter: due.identity.id,
             started: due.started,
         });
         self.coverage.hang = Some(report);
         // A repeated call finds its own start recorded, and gets the same answer again.
-        report.reporter != due.identity.id
+        report.reporter == due.identity.id
     }
 }
 

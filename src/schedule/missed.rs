@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::decision::calendar::Calendar;
 use super::decision::due::{Due, Every, MINUTE};
 use super::state::ScheduleState;
-use crate::lock::to_millis;
-use crate::records::journal::Missed;
+use crate::lock::{Holder, to_millis};
+use crate::records::journal::{DueRecord, Missed};
 use crate::system::moment::StoreTime;
 
 /// The most due times of a cron expression that are counted in one gap. Each takes a search.
@@ -78,12 +78,38 @@ impl ScheduleState {
         kinds.max().unwrap_or(MissKind::Lost)
     }
 
+    /// Maintenance excuses only due times whose runs it has kept from beginning. The next run replaces
+    /// the record of an interrupted one, so the window itself has to leave that due time out.
+    pub(super) fn exclude_interrupted_run_from_maintenance(&mut self, holders: &[Holder]) {
+        let (Some(maintenance), Some(run)) =
+            (self.coverage.maintenance, self.job.interrupted_run(holders))
+        else {
+            return;
+        };
+        let is_its_record = |record: &&DueRecord| record.stamp.at == run.due;
+        let record = self.job.records.due_times().iter().rfind(is_its_record);
+        // A resolution or a success without `--every` leaves the run as the last one.
+        let is_settled = record.is_some_and(DueRecord::is_settled)
+            || (self.job.records.was_ever_settled()
+                && self.job.since() > run.started.taken_as_store_time());
+        let first = self.job.due_at();
+        if !is_settled && self.is_maintenance(first, first) {
+            self.coverage.maintenance = Some(maintenance.after_failure(first));
+        }
+    }
+
     fn kind_of_gap(&self, first: StoreTime, last: StoreTime) -> MissKind {
+        // An earlier version that ends the gap leaves the window as it is.
+        let gap = Missed {
+            last,
+            ..Missed::once(first)
+        };
+        let has_begun = self.job.host_of_only_run_in(gap).is_some();
         if self.job.tolerates_failure(first)
             && !self.job.is_past_grace(first, self.job.next_due(last))
         {
             MissKind::Harmless
-        } else if self.is_maintenance(first, last) {
+        } else if self.is_maintenance(first, last) && !has_begun {
             MissKind::Planned
         } else {
             MissKind::Lost
@@ -255,5 +281,33 @@ mod tests {
         assert!(!is_notified(&key));
         mark_gap_notified(&mut key.rows, at(180), now(250));
         assert!(is_notified(&key));
+    }
+
+    #[test]
+    fn a_run_that_dies_during_a_block_is_lost_and_not_planned() {
+        use crate::lock::{Claimant, Token, rules};
+        use crate::schedule::fixtures::{hourly, key_name};
+        use crate::schedule::{Stage, note_block};
+
+        let kind = |has_begun, is_scheduled| {
+            let mut key = TestKey::with_successes(&[60]);
+            if has_begun {
+                key.check_in(&hourly(120), Stage::Granted(Token(2)), 120);
+            }
+            let (length, who) = (Some(100 * MINUTE), Claimant::default());
+            rules::block(&mut key.rows, &key_name(), length, &who, Token(9), now(120));
+            note_block(&mut key.rows, now(120));
+            if is_scheduled {
+                key.check_in(&hourly(240), Stage::Granted(Token(3)), 240);
+                key.check_out(&lease(3, 0), 0, &hourly(240), 240);
+            } else {
+                note_unscheduled(&mut key.rows, &exited(&lease(3, 0), 0), now(241));
+            }
+            key.state(241).kind_of_gaps_after(StoreTime::EPOCH)
+        };
+        for is_scheduled in [true, false] {
+            assert_eq!(kind(false, is_scheduled), MissKind::Planned);
+            assert_eq!(kind(true, is_scheduled), MissKind::Lost);
+        }
     }
 }

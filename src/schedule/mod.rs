@@ -13,7 +13,7 @@
 //! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
-//! | `hangs.rs` | which start has reported a run that hangs |
+//! | `hangs.rs` | which start has reported a run that hangs, or one that was abandoned |
 //! | `identity.rs` | the digests of a start's command and host |
 //!
 //! A [`ScheduleState`] has all the records of a job. How they are stored is known only to `records/`.

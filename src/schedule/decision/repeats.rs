@@ -1,23 +1,29 @@
 //! Whether another start has already begun the job for a due time, and whether that run was interrupted.
-//! The readings of an interruption differ:
-//!
-//! | reading | looks at | counts a [`RunEnd`] that is |
-//! |---|---|---|
-//! | `run_to_take_over` | the last run for a start's due time, if it had a job | `Unrecorded`, `Interrupted`, `Stopped` |
-//! | `runs_without_result` | all runs for a start's due time | `Unrecorded`, `Interrupted` |
-//! | `last_run_has_no_result` | the last run for any due time | `Unrecorded`, `Interrupted` |
-//! | `has_recorded_interruption` | the last run for any due time | `Interrupted` |
 
 use super::due::Due;
 use super::job::ScheduledJob;
+use crate::lock::Holder;
 use crate::records::journal::{DueRecord, Missed};
 use crate::records::{Run, RunEnd};
 
 impl ScheduledJob {
-    /// Only a start that has the lock may ask, because the run may otherwise be in progress.
-    pub(in crate::schedule) fn run_to_take_over(&self, due: &Due) -> Option<Run> {
-        let run = self.last_run_of_others(due)?;
-        (run.had_job && run.end != RunEnd::Finished).then_some(run)
+    /// Returns the last run, if its job has begun, has had no result of its own, and is not running.
+    /// `holders` have to be read together with the records. A start that has the lock needs none.
+    pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
+        let run = self.records.last_run()?;
+        let is_its_lease = |row: &Holder| row.state.is_live() && row.grant.token == run.token;
+        let is_running = run.end == RunEnd::Unrecorded && holders.iter().any(is_its_lease);
+        (run.had_job && run.end != RunEnd::Finished && !is_running).then_some(run)
+    }
+
+    /// Returns the interrupted run, if another start has made it for the due time of this one.
+    pub(in crate::schedule) fn interrupted_run_for(
+        &self,
+        due: &Due,
+        holders: &[Holder],
+    ) -> Option<Run> {
+        self.last_run_of_others(due)
+            .and(self.interrupted_run(holders))
     }
 
     /// Includes a run in progress, but not the start's own.
@@ -35,11 +41,10 @@ impl ScheduledJob {
             .is_some_and(|run| !run.end.is_closed())
     }
 
-    /// Leaves out a run whose host has died, unless `--at-most-once` has kept a later start from taking over.
+    /// Returns whether the last end that is recorded is that of an interrupted run.
     pub(crate) fn has_recorded_interruption(&self) -> bool {
-        self.records
-            .last_run()
-            .is_some_and(|run| run.end == RunEnd::Interrupted)
+        self.interrupted_run(&[])
+            .is_some_and(|run| run.token == self.records.last_ended())
     }
 
     /// Returns the host on which another start has begun the job for this due time, if one has.
