@@ -68,6 +68,8 @@ impl Incident<'_> {
             // Maintenance hides no failure. It gets no reminders, and does not count as flapping.
             (_, FailedAndPaused(_)) if sent.is_critical() => {}
             (_, FailedAndPaused(new)) => self.send(Notification::Trouble, new),
+            // Version 0.2.2 would end maintenance at once, even if it is held open.
+            (_, Paused(_)) if legacy::overlooks_open_due_time(facts) => {}
             (Sent::Nothing, Paused(new)) => self.announce(new),
             (Sent::Maintenance(Some(Trouble::Blocked)), Paused(new))
                 if new.kind() != Trouble::Blocked && self.is_next_run_far_off() => self.announce(new),

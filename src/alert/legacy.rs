@@ -35,6 +35,17 @@ pub(super) fn would_contradict_recovery(sent: Sent, facts: Facts<'_>) -> bool {
     sent.kind() == Some(Trouble::Failing) && facts.past.earlier_view.has_failed
 }
 
+/// Version 0.2.2 takes a resolution for a success at that moment. So it overlooks a due time that
+/// `dblock resolve` has left open, and sees no trouble until the next one is overdue too.
+pub(super) fn overlooks_open_due_time(facts: Facts<'_>) -> bool {
+    facts.schedule.is_some_and(|state| {
+        let job = &state.job;
+        let resolved_at = job.records.resolution.as_ref().map(|it| it.at);
+        resolved_at
+            .is_some_and(|at| job.due_at() <= at && job.is_overdue() && !job.was_due_after(at))
+    })
+}
+
 /// A critical incident never becomes a warning, because version 0.2.2 would raise it again each time.
 pub(super) fn keep_critical(sent: Sent, problem: &mut Problem) {
     if problem.diagnosis.is_warning && sent.is_critical() {

@@ -246,3 +246,25 @@ fn maintenance_hides_no_dead_host() {
     let sent = Recipient::default().after(5, "daily, ok 3d, expired 2d, paused 49h");
     assert_eq!(sent, "BLOCKED Critical");
 }
+
+#[test]
+fn a_due_time_that_resolve_has_left_open_is_an_alarm_that_no_earlier_version_ends() {
+    // It was due six hours ago, and resolved within its grace.
+    const OVERDUE: &str = "cron, ok 77h, resolved 350m";
+    let mut recipient = Recipient::default();
+    assert_eq!(recipient.after(5, OVERDUE), "NOT TRIED Critical");
+    for _ in 0..2 {
+        assert!(!recipient.entry.stability_needed().is_zero());
+        // This is all that version 0.2.2 does then.
+        recipient.entry.note_stable(StoreTime::EPOCH);
+        assert_eq!(recipient.after(5, OVERDUE), "");
+        assert_eq!(recipient.entry.stable_since(), None);
+    }
+    assert_eq!(
+        recipient.after(5, "cron, ok 1h"),
+        "recovered from NOT TRIED"
+    );
+
+    let paused = format!("{OVERDUE}, paused 1h");
+    assert_eq!(Recipient::default().after(5, &paused), "");
+}

@@ -78,11 +78,15 @@ pub(super) fn follow_incident(
         entry: before.clone(),
         notifications: Vec::new(),
     };
+    incident.entry.release_hold();
     incident.forget_if_finished();
     let gap = NewGap::observe(&mut incident);
     incident.advance(KeyCondition::of(overview, key, causes), gap.is_some());
     let last_miss = gap.and_then(|gap| gap.notify(&mut incident));
     incident.forget_if_finished();
+    if legacy::overlooks_open_due_time(incident.facts) {
+        incident.entry.hold_open();
+    }
     let begun_or_ended = incident
         .notifications
         .iter()

@@ -17,6 +17,10 @@ const PAGE_OVERHEAD: usize = 110;
 /// The characters that an entry may use beside its key: at most 110 without its details.
 const ENTRY_OVERHEAD: usize = 260;
 
+/// The stable time that marks an incident as [held open](LedgerEntry::hold_open). A job that flaps never
+/// needs more than 12 hours.
+const HELD_OPEN_MILLIS: u64 = 13 * 3_600_000;
+
 /// What the recipient knows about a key. Kinds of trouble are names, because a later version may have more.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -183,6 +187,21 @@ impl LedgerEntry {
         details.stable_since = None;
         details.stable_millis_needed = details.stable_millis_needed.max(to_millis(needed));
         details.had_schedule |= has_schedule;
+    }
+
+    /// Keeps a version that sees no trouble from ending the open incident. It takes the job for one that
+    /// flaps, and waits for a stable time. A job that does flap needs nothing more.
+    pub(crate) fn hold_open(&mut self) {
+        if self.trouble.is_some() && self.details.stable_millis_needed == 0 {
+            self.details.stable_millis_needed = HELD_OPEN_MILLIS;
+        }
+    }
+
+    /// Undoes [`Self::hold_open`], and drops the stable time that such a version has begun.
+    pub(crate) fn release_hold(&mut self) {
+        if self.details.stable_millis_needed == HELD_OPEN_MILLIS {
+            (self.details.stable_millis_needed, self.details.stable_since) = (0, None);
+        }
     }
 
     pub(crate) fn set_sent_at(&mut self, at: StoreTime) {
@@ -466,5 +485,16 @@ mod tests {
         let ledger = Ledger::read(copies);
         assert_eq!(ledger.entries(), BTreeMap::new());
         assert_eq!(ledger.outdated_in(copies), BTreeSet::from([1000]));
+    }
+
+    #[test]
+    fn an_incident_is_held_open_in_the_words_of_earlier_versions() {
+        let mut entry = failing(day(1));
+        entry.hold_open();
+        let text = r#"{"trouble":"FAILING","at":86400000,"story":{"needed":46800000}}"#;
+        assert_eq!(codec::encode(&entry), text);
+        entry.note_stable(day(2));
+        entry.release_hold();
+        assert_eq!(entry, failing(day(1)));
     }
 }

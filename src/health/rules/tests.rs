@@ -97,6 +97,9 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
             "daily" => every = Some(Every::Interval(seconds(86_400))),
             "cron" => every = "CRON_TZ=UTC 0 2 * * *".parse().ok().map(Every::Calendar),
             "unnoted" => every = None,
+            "resolved" => {
+                schedule::resolve(&mut noted, "ann", "by hand", now(ago(age))).expect("no run")
+            }
             "no-history" => entries.clear(),
             "refused" => refused_at = Some(StoreTime::from_unix_millis(ago(age))),
             "waiter" => overview.waiters.extend([(key.clone(), vec![waiter(name)])]),
