@@ -30,6 +30,10 @@ pub(crate) struct Repeats {
     /// that it uses up no try.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) stopped: u64,
+    /// The token of the last run that was ended from the keyboard. Version 0.2.3 drops it, after which
+    /// only the history tells that run from a failure.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) cancelled: u64,
     /// Whether the line of the last run had `--tries` or `--at-most-once`.
     #[serde(rename = "limited", skip_serializing_if = "is_default")]
     pub(super) is_limited: bool,

@@ -52,8 +52,10 @@ impl RunEnd {
 /// What has become of the job of a start that had the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Course {
-    /// The job has had a result of its own, or a person has ended it from the keyboard.
+    /// The job has had a result of its own.
     Finished,
+    /// A person has ended the job from the keyboard. They have meant that, so it uses up a try.
+    Cancelled,
     /// dblock was asked to stop, or has lost the lease.
     Interrupted,
     NeverBegan,
@@ -126,6 +128,11 @@ impl JobRecords {
     /// Returns whether the run with this token is the last that has ended, and a person has started it.
     pub(crate) fn was_manual(&self, token: Token) -> bool {
         self.last_ended() == token && self.note.attended
+    }
+
+    /// Returns whether the last run that has ended was [cancelled](Course::Cancelled).
+    pub(crate) fn was_cancelled(&self) -> bool {
+        self.repeats.cancelled != 0 && self.repeats.cancelled == self.note.token
     }
 
     /// Returns the length of the last success, which counts as the usual duration unless there is a history.
@@ -210,6 +217,7 @@ impl JobRecords {
                 self.repeats.unstarted = token;
             }
             Course::Interrupted if is_manual => self.repeats.stopped = token,
+            Course::Cancelled => self.repeats.cancelled = token,
             Course::Interrupted | Course::Finished => {}
         }
         let note = &mut self.note;

@@ -120,7 +120,9 @@ fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
         entry.ending,
         Ending::Exited | Ending::Signaled | Ending::Timeout
     );
-    is_fault_of_job && due.course == Course::Finished && !due.trigger.is_manual()
+    is_fault_of_job
+        && matches!(due.course, Course::Finished | Course::Cancelled)
+        && !due.trigger.is_manual()
 }
 
 #[cfg(test)]
@@ -200,5 +202,17 @@ mod tests {
         trial.trigger = Trigger::Terminal;
         key.check_out(&lease(3, 1), 0, &trial, 101);
         assert!(is_open(&key, 120));
+    }
+
+    #[test]
+    fn a_run_that_is_ended_from_the_keyboard_is_interrupted_and_uses_up_a_try() {
+        let mut key = TestKey::default();
+        let mut due = hourly(60);
+        due.course = Course::Cancelled;
+        key.run(&due, 130);
+        assert!(key.state(61).job.has_recorded_interruption());
+        assert_eq!(failures(&key), 1);
+        key.run(&hourly(60), 3);
+        assert!(!key.state(61).job.has_recorded_interruption());
     }
 }

@@ -134,10 +134,10 @@ fn course(outcome: &Outcome, stop_signal: Option<i32>) -> Course {
             Course::NeverBegan
         }
         Outcome::Lost(..) => Course::Interrupted,
-        // A person has meant Ctrl-C and SIGQUIT, so they use up a try.
         Outcome::Ended(_) if matches!(stop_signal, Some(libc::SIGTERM | libc::SIGHUP)) => {
             Course::Interrupted
         }
+        Outcome::Ended(_) if stop_signal.is_some() => Course::Cancelled,
         Outcome::Ended(_) | Outcome::Timeout(_) | Outcome::Unseen => Course::Finished,
     }
 }

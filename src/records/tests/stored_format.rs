@@ -629,6 +629,7 @@ fn repeats_of_a_job_that_was_started_again() {
         }],
         unstarted: 5,
         stopped: 6,
+        cancelled: 0,
         is_limited: true,
         wait: None,
         is_cron_tz_obeyed: Some(false),
@@ -657,6 +658,19 @@ fn repeats_of_a_line_with_a_wait() {
         ..Repeats::default()
     };
     let record = row(59996, [r#"{"wait":8000}"#, "", "", ""]);
+    let mut written = Rows::from([row(65534, [""; 4])]);
+    assert_eq!(Repeats::read(&Rows::from([record.clone()])), repeats);
+    repeats.write(&mut written, NOW);
+    assert_stored(&written, record);
+}
+
+#[test]
+fn repeats_of_a_job_that_was_ended_from_the_keyboard() {
+    let repeats = Repeats {
+        cancelled: 7,
+        ..Repeats::default()
+    };
+    let record = row(59996, [r#"{"cancelled":7}"#, "", "", ""]);
     let mut written = Rows::from([row(65534, [""; 4])]);
     assert_eq!(Repeats::read(&Rows::from([record.clone()])), repeats);
     repeats.write(&mut written, NOW);

@@ -43,8 +43,8 @@ impl ScheduledJob {
 
     /// Returns whether the last end that is recorded is that of an interrupted run.
     pub(crate) fn has_recorded_interruption(&self) -> bool {
-        self.interrupted_run(&[])
-            .is_some_and(|run| run.token == self.records.last_ended())
+        let is_last_end = |run: Run| run.token == self.records.last_ended();
+        self.interrupted_run(&[]).is_some_and(is_last_end) || self.records.was_cancelled()
     }
 
     /// Returns the host on which another start has begun the job for this due time, if one has.
