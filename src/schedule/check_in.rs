@@ -25,13 +25,16 @@ impl CheckIn {
 
         let holders = rules::holders(rows, now);
         let decision = decide(&state.job, self, &holders);
+        let is_arriving_or_running =
+            self.stage == Stage::Arriving || decision.begins_run(self.stage).is_some();
         let answer = state.record(self.stage, decision, holders);
 
         // A job is expected from its first start on. The exception is a key that has no schedule
         // but a success which still counts, as after `retire`. A new schedule would not know of
         // that success, and would soon call the job overdue.
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
-        if is_unknown_job && !is_done {
+        // A start that was waiting when its job was retired brings the job back only by running it.
+        if is_unknown_job && !is_done && is_arriving_or_running {
             row.clone().write(rows);
             state.job.records.follow_line_of(&answer.due);
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.due) {
@@ -169,6 +172,15 @@ mod tests {
         assert_eq!(decision.skip_reason, None);
         assert_eq!(decision.mismatch(), None);
         assert!(key.state(60).job.records.is_new());
+    }
+
+    #[test]
+    fn a_start_that_gives_up_does_not_bring_a_retired_job_back() {
+        let mut key = TestKey::with_successes(&[60]);
+        key.arrive(&hourly(120));
+        crate::records::retire(&mut key.rows);
+        key.check_in(&hourly(120), Stage::Refused, 150);
+        assert!(ScheduleRow::read(&key.rows).is_none());
     }
 
     #[test]
