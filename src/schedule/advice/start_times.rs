@@ -95,7 +95,9 @@ impl<'a> Advice<'a> {
             self.job
                 .is_past_grace(self.job.next_due(earlier.stamp.at), later.stamp.at)
         };
-        skips_a_due_time(first, second) && skips_a_due_time(second, third)
+        // The starts before a change of the times or the zone say nothing about the present ones.
+        let is_present_time = self.job.every().due_time_of(first.stamp.at) == first.stamp.at;
+        is_present_time && skips_a_due_time(first, second) && skips_a_due_time(second, third)
     }
 
     /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains
@@ -224,6 +226,16 @@ mod tests {
                 .mismatch()
                 .is_some()
         );
+    }
+
+    #[test]
+    fn the_starts_before_a_change_of_the_times_are_not_rare() {
+        let mut key = TestKey::with_successes(&[60, 120, 180]);
+        let mut row = crate::records::ScheduleRow::read(&key.rows).expect("a schedule");
+        row.set_times(HOUR, Some("CRON_TZ=UTC 20 * * * *".to_owned()));
+        row.write(&mut key.rows);
+        assert!(key.state(280).job.is_overdue());
+        assert_eq!(key.state(280).advice().mismatch(), None);
     }
 
     #[test]
