@@ -1,4 +1,4 @@
-//! The rules of incidents that the simulation in `simulation/fleet/alerts/` does not play.
+//! Examples of the rules of incidents. `simulation/fleet/` crosses them with every other feature.
 
 use std::time::Duration;
 

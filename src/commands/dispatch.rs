@@ -35,7 +35,7 @@ pub(super) fn dispatch(invocation: &Invocation, matches: &ArgMatches, sources: S
     exit
 }
 
-fn execute(invocation: &Invocation, session: Session) -> Result<Exit, Error> {
+pub(super) fn execute(invocation: &Invocation, session: Session) -> Result<Exit, Error> {
     match invocation {
         Invocation::Run(args) => run::run(session, args),
         Invocation::Acquire(args) => by_hand::acquire(session, args),

@@ -28,6 +28,8 @@ mod resolve;
 mod retire;
 mod run;
 mod session;
+#[cfg(test)]
+pub(crate) mod simulated;
 mod state_file;
 mod status;
 mod trial;

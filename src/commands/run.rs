@@ -6,6 +6,8 @@ mod outage;
 mod outage_mail;
 mod runner;
 mod setup;
+#[cfg(test)]
+pub(super) mod simulated;
 mod spec;
 mod verdict;
 

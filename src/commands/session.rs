@@ -1,5 +1,6 @@
 //! One invocation of dblock: its console, its settings and its store.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Error;
@@ -19,7 +20,7 @@ pub(super) struct Session {
     pub(super) sources: Sources,
     /// What the store has to support, and the option that asks for it.
     need: Option<(&'static str, Requirement)>,
-    settings: Option<Settings>,
+    settings: Option<Arc<Settings>>,
     store: Option<OpenStore>,
 }
 
@@ -81,6 +82,13 @@ impl Session {
         }
     }
 
+    /// Returns a session whose settings have been read already.
+    #[cfg(test)]
+    pub(super) fn with_settings(mut self, settings: Arc<Settings>) -> Self {
+        self.settings = Some(settings);
+        self
+    }
+
     /// Returns the settings, and prints their warnings once.
     pub(super) fn settings(&mut self) -> Result<&Settings, ConfigError> {
         self.settings_if_any()?
@@ -96,9 +104,9 @@ impl Session {
             if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));
             }
-            self.settings = Some(settings);
+            self.settings = Some(Arc::new(settings));
         }
-        Ok(self.settings.as_ref())
+        Ok(self.settings.as_deref())
     }
 
     fn print_doubts(&self, settings: &Settings) -> Result<(), ConfigError> {

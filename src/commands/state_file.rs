@@ -38,6 +38,15 @@ impl StateFile {
 
     /// Returns the texts of the files with a prefix, whatever their subjects and hosts.
     pub(super) fn read_all(prefix: &str) -> Vec<String> {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|host| {
+            let is_named = |path: &Path| {
+                path.file_name()
+                    .is_some_and(|name| name.to_string_lossy().starts_with(prefix))
+            };
+            let files = host.files.iter().filter(|(path, _)| is_named(path));
+            files.map(|(_, text)| text.clone()).collect()
+        });
         let directories = config::state_directories().into_iter();
         let entries = directories.flat_map(fs::read_dir).flatten().flatten();
         let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
@@ -46,6 +55,11 @@ impl StateFile {
 
     /// Returns whether the line could be written anywhere.
     pub(super) fn write(&self, line: &str) -> bool {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|host| {
+            host.files.insert(self.paths[0].clone(), line.to_owned());
+            true
+        });
         let write = |path: &Path| {
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
             exchange(path, &format!("{line}\n"))
@@ -59,6 +73,10 @@ impl StateFile {
     }
 
     pub(super) fn remove(&self) {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|host| host
+            .files
+            .retain(|path, _| !self.paths.contains(path)));
         for path in &self.paths {
             fs::remove_file(path).ok();
         }
@@ -67,6 +85,8 @@ impl StateFile {
 
 /// In a shared directory, another user's file must not silence this one's messages.
 fn own_text(path: &Path) -> Option<String> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.files.get(path).cloned());
     let facts = fs::symlink_metadata(path).ok()?;
     let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
     is_own.then(|| fs::read_to_string(path).ok())?

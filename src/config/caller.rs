@@ -14,6 +14,15 @@ use crate::url::{UrlParts, longest_login, split_scheme};
 /// Describes this process for people who read the lock table. `command` is the job's,
 /// or empty without a job. In CI, the note defaults to the build's URL.
 pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| Claimant {
+        host: host.name.clone(),
+        pid: 4242,
+        user: "deploy".to_owned(),
+        command: quote(command),
+        note: note.clone(),
+    }
+    .fitted());
     let uid = nix::unistd::geteuid();
     let user = nix::unistd::User::from_uid(uid).ok().flatten();
     let host = nix::unistd::gethostname().unwrap_or_default();
@@ -73,6 +82,8 @@ pub(crate) fn command_for_job_id(command: &[OsString]) -> String {
 /// Returns a text that tells this machine from its clones, until it is restarted. A clone often
 /// keeps the machine id, and containers share the boot id.
 pub(crate) fn machine() -> String {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.machine.clone());
     let files = ["/proc/sys/kernel/random/boot_id", "/etc/machine-id"];
     let ids = files.map(|file| std::fs::read_to_string(file).unwrap_or_default());
     ids.concat()
@@ -80,6 +91,8 @@ pub(crate) fn machine() -> String {
 
 /// Returns the working directory, if it still exists and its name is text.
 pub(crate) fn directory() -> Option<String> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| Some("/srv".to_owned()));
     std::env::current_dir()
         .ok()?
         .into_os_string()

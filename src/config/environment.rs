@@ -23,6 +23,11 @@ pub(super) struct Environment {
 
 impl Environment {
     pub(super) fn of_process() -> Self {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|_| Self {
+            variables: vec![("HOME".into(), "/nonexistent".into())],
+            is_root: false,
+        });
         Self {
             variables: std::env::vars_os().collect(),
             is_root: geteuid().is_root(),
@@ -91,12 +96,20 @@ impl Environment {
 }
 
 pub(super) fn variable(name: &str) -> Option<OsString> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| None);
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
 /// Returns the time zones that cron may use, the likeliest first. Not every cron obeys the
 /// `CRON_TZ` and `TZ` that it passes on.
 pub(crate) fn cron_zones() -> Vec<TimeZone> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| [
+        &host.cron_zones[..],
+        std::slice::from_ref(&host.zone)
+    ]
+    .concat());
     let mut zones = Vec::from_iter(cron_tz().and_then(|name| named_zone(&name)));
     zones.push(clock::zone());
     if variable("TZ").is_some() {

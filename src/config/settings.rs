@@ -41,6 +41,10 @@ impl Settings {
 
     /// Returns a store that keeps its history within `history-keep`, if trimming is enabled in it.
     pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
+        #[cfg(test)]
+        if let Some(store) = crate::store::simulated::open(limits) {
+            return store;
+        }
         let mut store = self.endpoint.open(limits);
         store.set_retention_if_enabled(self.history_keep.for_runs());
         store

@@ -45,7 +45,7 @@ impl Console {
     /// line after every run, and the input may well be right.
     pub(crate) fn advise(self, advice: &dyn Display) {
         let line = format!("warning: {advice}");
-        if self.verbose || self.reviews_input || io::stderr().is_terminal() {
+        if self.verbose || self.reviews_input || prints_to_terminal() {
             self.warn(&line);
         } else if let Ok(mut withheld) = WITHHELD.lock() {
             withheld.push(line);
@@ -110,6 +110,12 @@ pub(crate) fn print(text: &str) -> io::Result<()> {
 
 /// Writes data to standard output that must not get lost. A closed output is an error.
 pub(crate) fn deliver(text: impl AsRef<[u8]>) -> io::Result<()> {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| {
+        host.printed
+            .push(String::from_utf8_lossy(text.as_ref()).into_owned());
+        Ok(())
+    });
     if origin::was_closed(1) {
         return Err(io::Error::other("standard output is closed"));
     }
@@ -120,11 +126,19 @@ pub(crate) fn deliver(text: impl AsRef<[u8]>) -> io::Result<()> {
 
 /// Returns whether a person has started dblock in a terminal.
 pub(crate) fn is_interactive() -> bool {
-    can_ask() || io::stderr().is_terminal()
+    can_ask() || prints_to_terminal()
+}
+
+fn prints_to_terminal() -> bool {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.has_terminal);
+    io::stderr().is_terminal()
 }
 
 /// Returns whether there is a terminal to ask on.
 pub(crate) fn can_ask() -> bool {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.has_terminal);
     io::stdin().is_terminal()
 }
 

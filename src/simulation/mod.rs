@@ -11,7 +11,7 @@
 //! | `process.rs` | a dblock process, its guard and its job |
 //! | `network.rs` | store calls and network faults |
 //! | `dice.rs` | the source of all decisions |
-//! | `fleet/` | a second simulation: weeks of a scheduled job, judged by what was intended |
+//! | `fleet/` | a second simulation: days of a whole fleet, judged by six rules |
 
 #![expect(
     clippy::print_stdout,

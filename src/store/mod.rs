@@ -69,6 +69,8 @@ mod quotation;
 mod redis;
 pub mod retry;
 mod secret;
+#[cfg(test)]
+pub(crate) mod simulated;
 #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
 mod sql;
 #[cfg(feature = "sqlite")]

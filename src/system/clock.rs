@@ -72,6 +72,8 @@ impl Sub for Tick {
 /// can be timed, and no job may run.
 #[must_use]
 pub fn now() -> Tick {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| Tick(Duration::from_millis(host.now.unsigned_abs())));
     Tick(read(ClockId::CLOCK_BOOTTIME))
 }
 
@@ -79,6 +81,8 @@ pub fn now() -> Tick {
 /// do not use it.
 #[must_use]
 pub fn time_of_day() -> i64 {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.now + host.clock_error);
     let since_1970 = read(ClockId::CLOCK_REALTIME).as_millis();
     i64::try_from(since_1970).unwrap_or(i64::MAX)
 }
@@ -96,6 +100,8 @@ pub(crate) fn local_time() -> ZonedDateTime {
 
 /// Returns this process's time zone.
 pub(crate) fn zone() -> TimeZone {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.zone.clone());
     TimeZone::system()
 }
 
@@ -110,6 +116,8 @@ fn read(clock: ClockId) -> Duration {
 /// Elsewhere, wait for events.
 #[expect(clippy::disallowed_methods, reason = "the one place that sleeps")]
 pub(crate) fn pause(length: Duration) {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.now += length.as_millis() as i64);
     std::thread::sleep(length);
 }
 

@@ -19,6 +19,8 @@ pub mod origin;
 pub mod processes;
 pub mod shell;
 pub mod signals;
+#[cfg(test)]
+pub(crate) mod simulated;
 pub mod terminal;
 pub(crate) mod turnstile;
 pub(crate) mod wake_socket;

@@ -82,6 +82,8 @@ pub fn in_pipeline() -> bool {
 
 /// Returns whether standard input is a file or a pipe with text in it, as after a `%` in a crontab.
 pub(crate) fn has_input() -> bool {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| false);
     let input = io::stdin();
     let Ok(facts) = fstat(&input) else {
         return false;

@@ -135,6 +135,13 @@ impl Recipient {
         message: &Message,
         meanwhile: impl FnMut(),
     ) -> Result<(), HookError> {
+        #[cfg(test)]
+        crate::system::simulated::answer!(|host| {
+            let failure = HookError::Failed(crate::system::processes::Ended::Exited(1));
+            let delivered = host.delivered.as_mut().ok_or(failure)?;
+            delivered.push(output::json(message).map_err(io::Error::from)?);
+            Ok(())
+        });
         // Files, because a variable has a limit, and a pipe needs a reader.
         let text = in_memory(&message.text, MFdFlags::MFD_CLOEXEC)?;
         let json = output::json(message).map_err(io::Error::from)?;

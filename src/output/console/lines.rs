@@ -72,6 +72,8 @@ fn up_to(text: &str, limit: usize) -> &str {
 
 pub(super) fn write_line(level: &str, line: &dyn Display) {
     let message = plain(&line.to_string());
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.printed.push(message.clone()));
     let text = JSON_LOG.get().and_then(|log| {
         let line = JsonLine {
             time: now_in_rfc3339(),

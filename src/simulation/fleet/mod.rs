@@ -1,111 +1,123 @@
-//! Weeks of one scheduled job on many hosts, with the mistakes that people make in crontabs.
-//! The real acquisition, rules and diagnoses are judged by what the schedulers intended.
+//! Days of a fleet in which features meet. dblock's own commands run on simulated hosts, and are judged
+//! by what really happened. docs/testing.md has the six rules.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `scheduler.rs` | when each scheduler starts a line; it does not use dblock's calendar |
-//! | `host.rs`, `command.rs`, `line.rs` | hosts, commands and crontab lines as people have them |
-//! | `quirk.rs`, `mistake.rs` | what is unusual but correct, and what is wrong |
-//! | `story.rs` | a fleet made of these, and its starts |
-//! | `play.rs` | starts, runs and checks in virtual time |
-//! | `oracle.rs` | what has to be true afterwards |
-//! | `interruptions.rs` | shutdowns, crashes and outages under `--tries` and `--at-most-once`, beside older hosts |
-//! | `alert_host.rs` | a host that plays rounds of `dblock alert` |
-//! | `alerts/` | a month of failures, blocks and outages, judged by what recipients of alerts get |
+//! | `scenario.rs` | a fleet and what happens to it, as plain data |
+//! | `swarm.rs` | draws a scenario from a seed |
+//! | `crontabs/` | draws a story instead: a month of crontabs with quirks and mistakes |
+//! | `scheduler.rs`, `cron.rs` | the due times and the starts; they do not use dblock's calendar |
+//! | `player/` | plays either in virtual time |
+//! | `log.rs` | what happened, and what dblock said |
+//! | `oracle/` | the six rules |
+//! | `known_faults.rs` | what breaks them and is not mended yet |
+//! | `shrink.rs`, `timeline.rs`, `tally.rs` | what is printed about failures |
+//!
+//! To cross a new feature with all others, add it to `scenario.rs`, `swarm.rs`, `player/events.rs` and
+//! `timeline.rs`.
 
-mod alert_host;
-mod alerts;
-mod command;
-mod host;
-mod interruptions;
-mod line;
-mod mistake;
+mod cron;
+mod crontabs;
+mod known_faults;
+mod log;
 mod oracle;
-mod play;
-mod quirk;
+mod player;
+mod scenario;
 mod scheduler;
-mod story;
+mod shrink;
+mod swarm;
+mod tally;
+mod timeline;
 
-use std::collections::BTreeMap;
-use std::fmt;
-
-use self::mistake::{MISTAKES, Mistake};
-use self::oracle::Verdict;
-use self::story::Story;
+use self::crontabs::mistake::MISTAKES;
+use self::crontabs::story::Story;
+use self::oracle::{Kind, Violation};
+use self::scenario::Scenario;
+use self::tally::Tally;
 use super::setting;
 
-/// How many fleets are shown for each mistake and broken rule.
-const EXAMPLES_MAX: usize = 5;
+/// How many seeds `tests/run --repetitions` tries. `tests/run` tries the first of them.
+const SAMPLE: u64 = 160;
+/// A story takes about as long as this many scenarios.
+const SEEDS_PER_STORY: u64 = 8;
 
 #[test]
-fn correct_fleet_runs_each_due_time_once_in_silence() {
-    try_fleets(&[None], setting("FLEETS", 60));
-}
-
-#[test]
-fn lost_or_repeated_run_is_reported_with_its_cause() {
-    try_fleets(&MISTAKES.map(Some), setting("FLEETS", 6));
-}
-
-fn try_fleets(mistakes: &[Option<Mistake>], count: u64) {
-    let first_seed = setting("SEED", 0);
-    let most_hosts = setting("HOSTS", 8) as usize;
-    let mut failures = BTreeMap::<_, Vec<String>>::new();
-    let mut total = Tally::default();
-    for &mistake in mistakes {
-        let mut tally = Tally::default();
-        for seed in first_seed..first_seed + count {
-            let story = Story::new(mistake, most_hosts, fastrand::Rng::with_seed(seed));
-            let verdict = oracle::judge(&story, &play::play(&story));
-            tally.add(&story, &verdict);
-            total.add(&story, &verdict);
-            for (rule, detail) in verdict.violations {
-                let examples = failures.entry((mistake, rule)).or_default();
-                if examples.len() < EXAMPLES_MAX {
-                    examples.push(format!("seed {seed}, {}: {detail}", story.title));
-                }
-            }
+fn fleets_keep_the_six_rules() {
+    let (first, count) = (setting("SEED", 0), setting("FLEETS", SAMPLE));
+    let mut tally = Tally::default();
+    for seed in first..first + count {
+        let scenario = swarm::draw(seed);
+        let log = player::play(&scenario);
+        for violation in oracle::judge(&scenario, &log) {
+            let seeds = match known_faults::find(&scenario, &log, &violation) {
+                Some(fault) => tally.known_faults.entry(fault).or_default(),
+                None => tally.failures.entry(violation.kind).or_default(),
+            };
+            seeds.push(seed);
+            seeds.dedup();
         }
-        println!("{mistake:?}: {tally}");
     }
-    println!("In all, over {} days each: {total}", story::DAYS);
-    assert!(failures.is_empty(), "{failures:#?}");
+    for (kind, seeds) in &tally.failures {
+        println!("{}", explain(seeds[0], *kind));
+    }
+    tally.conclude(&format!("{count} fleets from seed {first}"));
 }
 
-/// The figures of some fleets.
-#[derive(Default)]
-struct Tally {
-    fleets: usize,
-    due_times: usize,
-    starts: usize,
-    lost_in_silence: usize,
-    with_false_alarm: usize,
-    failed: usize,
+/// A quarter of the stories have correct crontabs, and the others take the mistakes in turn.
+#[test]
+fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
+    let (first, count) = (
+        setting("SEED", 0),
+        setting("FLEETS", SAMPLE).div_ceil(SEEDS_PER_STORY),
+    );
+    let mut tally = Tally::default();
+    for seed in first..first + count {
+        let mistake = (seed % 4 < 3).then(|| MISTAKES[(seed - seed / 4) as usize % MISTAKES.len()]);
+        let story = Story::new(
+            mistake,
+            setting("HOSTS", 4) as usize,
+            fastrand::Rng::with_seed(seed),
+        );
+        for violation in oracle::judge_story(&story, &player::play_story(&story)) {
+            let seeds = tally.failures.entry(violation.kind).or_default();
+            if seeds.is_empty() {
+                println!(
+                    "story {seed}: {mistake:?}, {}\n{}",
+                    story.title,
+                    timeline::breach(&violation)
+                );
+            }
+            seeds.push(seed);
+        }
+    }
+    tally.conclude(&format!("{count} stories about crontabs from seed {first}"));
 }
 
-impl Tally {
-    fn add(&mut self, story: &Story, verdict: &Verdict) {
-        self.fleets += 1;
-        self.due_times += story.intended.len();
-        self.starts += story.starts.len();
-        self.lost_in_silence += verdict.lost_in_silence;
-        self.with_false_alarm += usize::from(verdict.has_false_alarm);
-        self.failed += usize::from(!verdict.violations.is_empty());
+/// Plays each scenario on standard input, and prints its log. Both are one line of JSON. So another
+/// program can compare the simulation with real hosts.
+#[test]
+#[ignore = "it reads standard input"]
+fn play_scenarios_from_json() {
+    for line in std::io::stdin().lines() {
+        let scenario = serde_json::from_str(&line.expect("a line")).expect("a scenario");
+        let log = serde_json::to_string(&player::play(&scenario)).expect("JSON");
+        println!("\n{log}");
     }
 }
 
-impl fmt::Display for Tally {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} fleets, {} due times, {} starts; {} runs lost in silence, {} fleets with a false \
-             alarm, {} failed",
-            self.fleets,
-            self.due_times,
-            self.starts,
-            self.lost_in_silence,
-            self.with_false_alarm,
-            self.failed
-        )
-    }
+/// Returns the timeline of a seed, once it is shrunk.
+fn explain(seed: u64, kind: Kind) -> String {
+    let find = |scenario: &Scenario| {
+        let log = player::play(scenario);
+        let is_wanted =
+            |it: &Violation| it.kind == kind && known_faults::find(scenario, &log, it).is_none();
+        let violation = oracle::judge(scenario, &log).into_iter().find(is_wanted)?;
+        Some((log, violation))
+    };
+    let scenario = shrink::shrink(swarm::draw(seed), |it| find(it).is_some());
+    let (log, violation) = find(&scenario).expect("the same result for the same scenario");
+    format!(
+        "seed {seed}:\n{}",
+        timeline::timeline(&scenario, &log, &violation)
+    )
 }

@@ -247,6 +247,8 @@ pub fn is_below(ancestor: Pid) -> bool {
 /// Returns whether cron started this process for an `@reboot` line, which it runs as soon as it
 /// has started itself.
 pub(crate) fn is_reboot_job() -> bool {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|_| false);
     /// Five seconds, in the clock ticks of `/proc`.
     const AT_ONCE: u64 = 500;
     let is_cron = |entry: &Entry| {

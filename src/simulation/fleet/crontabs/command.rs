@@ -8,7 +8,7 @@ use super::host::Host;
 
 /// How the commands of one fleet are written.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Style {
+pub(in crate::simulation::fleet) struct Style {
     pub install: Install,
     /// Whether all that tells two commands apart comes after the 255 characters that a store keeps.
     pub is_very_long: bool,
@@ -19,7 +19,7 @@ pub(super) struct Style {
 
 /// Where the program is, which a deployment changes.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Install {
+pub(in crate::simulation::fleet) enum Install {
     Versioned,
     /// The path is longer than the 56 characters that the journal keeps of a command.
     DatedRelease,
@@ -29,7 +29,7 @@ pub(super) enum Install {
 
 /// What tells the jobs under one key apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ByJob {
+pub(in crate::simulation::fleet) enum ByJob {
     Program,
     Word,
     Shard,
@@ -40,7 +40,7 @@ pub(super) enum ByJob {
 
 /// What differs between the hosts of one job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ByHost {
+pub(in crate::simulation::fleet) enum ByHost {
     Nothing,
     ReplicaName,
     ReplicaAddress,
@@ -51,7 +51,7 @@ pub(super) enum ByHost {
 
 /// What the shell fills in at each start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ByStart {
+pub(in crate::simulation::fleet) enum ByStart {
     Nothing,
     Date,
     Weekday,
@@ -64,13 +64,13 @@ const JOB_NAMES: [&str; 10] = [
     "audit",
 ];
 
-pub(super) fn pick<T: Copy>(options: &[T], random: &mut Rng) -> T {
+pub(in crate::simulation::fleet) fn pick<T: Copy>(options: &[T], random: &mut Rng) -> T {
     options[random.usize(..options.len())]
 }
 
 impl Style {
     /// Returns a style in which all hosts have the same line, and all jobs the same program.
-    pub(super) fn random(random: &mut Rng) -> Self {
+    pub(in crate::simulation::fleet) fn random(random: &mut Rng) -> Self {
         let installs = [
             Install::Versioned,
             Install::DatedRelease,
@@ -101,7 +101,7 @@ impl Style {
 
     /// Returns whether only the whole commands tell the jobs apart. The journal's id of a job
     /// leaves out long numbers and the end of a very long command.
-    pub(super) fn jobs_look_alike(&self) -> bool {
+    pub(in crate::simulation::fleet) fn jobs_look_alike(&self) -> bool {
         match self.by_job {
             ByJob::Program => false,
             ByJob::Word | ByJob::Shard => self.is_very_long,
@@ -110,7 +110,7 @@ impl Style {
     }
 
     /// Returns the command of a job on a host whose clock shows `now`.
-    pub(super) fn command(
+    pub(in crate::simulation::fleet) fn command(
         &self,
         job: usize,
         host: &Host,

@@ -1,7 +1,7 @@
 //! The machines of a fleet, and the names that people give them.
 
 #[derive(Clone, Debug)]
-pub(super) struct Host {
+pub(in crate::simulation::fleet) struct Host {
     /// Its place in the fleet, from 0.
     pub number: usize,
     pub name: String,
@@ -10,7 +10,7 @@ pub(super) struct Host {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Naming {
+pub(in crate::simulation::fleet) enum Naming {
     Numbered,
     /// `db1` is also a word of every command.
     DatabaseServers,
@@ -21,14 +21,14 @@ pub(super) enum Naming {
 }
 
 impl Naming {
-    pub(super) const ALL: [Self; 4] = [
+    pub(in crate::simulation::fleet) const ALL: [Self; 4] = [
         Self::Numbered,
         Self::DatabaseServers,
         Self::Long,
         Self::Cloned,
     ];
 
-    pub(super) fn host(self, number: usize) -> Host {
+    pub(in crate::simulation::fleet) fn host(self, number: usize) -> Host {
         let name = match self {
             Self::Numbered => format!("host-{number}"),
             Self::DatabaseServers => format!("db{}", number + 1),

@@ -6,7 +6,7 @@ use fastrand::Rng;
 
 use super::command::pick;
 use super::line::{Line, zone};
-use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND};
+use crate::simulation::fleet::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Quirk {

@@ -1,12 +1,12 @@
 //! What goes wrong with fleets, and the words that name each cause.
 
 /// The words of the alarm for two jobs, which needs proof.
-pub(super) const TWO_JOBS: &str = "two different jobs use this key";
+pub(in crate::simulation::fleet) const TWO_JOBS: &str = "two different jobs use this key";
 /// The words of the one line that voices a suspicion of two jobs.
-pub(super) const SUSPICION: &str = "may be two jobs";
+pub(in crate::simulation::fleet) const SUSPICION: &str = "may be two jobs";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mistake {
+pub(in crate::simulation::fleet) enum Mistake {
     FieldsMoreOften,
     FieldsLessOften,
     SchedulerInAnotherZone,
@@ -28,7 +28,7 @@ pub(super) enum Mistake {
     StoreIsAway,
 }
 
-pub(super) const MISTAKES: [Mistake; 15] = [
+pub(in crate::simulation::fleet) const MISTAKES: [Mistake; 15] = [
     Mistake::FieldsMoreOften,
     Mistake::FieldsLessOften,
     Mistake::SchedulerInAnotherZone,
@@ -48,7 +48,7 @@ pub(super) const MISTAKES: [Mistake; 15] = [
 
 impl Mistake {
     /// Returns words of which the right diagnosis has one.
-    pub(super) fn words(self) -> &'static [&'static str] {
+    pub(in crate::simulation::fleet) fn words(self) -> &'static [&'static str] {
         match self {
             Self::CopiedLine | Self::StagingSharesTheKey | Self::OtherProgramSharesTheKey => {
                 &[TWO_JOBS]

@@ -13,17 +13,17 @@ use super::host::Naming;
 use super::line::{Line, zone};
 use super::mistake::Mistake;
 use super::quirk::Quirk;
-use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
+use crate::simulation::fleet::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
-pub(super) const DAYS: i64 = 31;
+pub(in crate::simulation::fleet) const DAYS: i64 = 31;
 /// 1 March 2027, UTC. Clocks change on the 14th in New York and on the 28th in Berlin.
-pub(super) const BEGIN: i64 = 1_803_859_200 * SECOND;
-pub(super) const END: i64 = BEGIN + DAYS * DAY;
+pub(in crate::simulation::fleet) const BEGIN: i64 = 1_803_859_200 * SECOND;
+pub(in crate::simulation::fleet) const END: i64 = BEGIN + DAYS * DAY;
 
 /// A run that somebody wants: a job and a time.
-pub(super) type Intent = (usize, i64);
+pub(in crate::simulation::fleet) type Intent = (usize, i64);
 
-pub(super) struct Start {
+pub(in crate::simulation::fleet) struct Start {
     /// The true time.
     pub at: i64,
     pub line: Rc<Line>,
@@ -32,7 +32,7 @@ pub(super) struct Start {
     pub length: i64,
 }
 
-pub(super) struct Story {
+pub(in crate::simulation::fleet) struct Story {
     pub title: String,
     pub mistake: Option<Mistake>,
     /// When the mistake is there.
@@ -50,7 +50,11 @@ pub(super) struct Story {
 }
 
 impl Story {
-    pub(super) fn new(mistake: Option<Mistake>, most_hosts: usize, mut random: Rng) -> Self {
+    pub(in crate::simulation::fleet) fn new(
+        mistake: Option<Mistake>,
+        most_hosts: usize,
+        mut random: Rng,
+    ) -> Self {
         let (fields, interval, period) = pick_schedule(mistake, &mut random);
         let nameless = TimeZone::fixed(offset(-7));
         let zones = [
@@ -126,7 +130,7 @@ impl Story {
 
     /// Returns whether hosts keep starting one program with different arguments or from different
     /// directories, so that dblock cannot know that they have one job.
-    pub(super) fn gives_grounds_for_suspicion(&self) -> bool {
+    pub(in crate::simulation::fleet) fn gives_grounds_for_suspicion(&self) -> bool {
         let has_other_job = matches!(
             self.mistake,
             Some(Mistake::CopiedLine | Mistake::StagingSharesTheKey)

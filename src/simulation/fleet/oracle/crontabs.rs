@@ -1,23 +1,10 @@
-//! Judges what happened by what the schedulers intended.
+//! The six rules for a story about crontabs, which is judged by what its schedulers intended.
 
-use jiff::Timestamp;
-
-use super::mistake::{Mistake, TWO_JOBS};
-use super::play::Record;
-use super::scheduler::{DAY, HOUR, MINUTE};
-use super::story::{END, Intent, Story};
-
-/// The rule that was broken, and an example.
-type Violation = (&'static str, String);
-
-pub(super) struct Verdict {
-    /// Each broken rule, with its first example.
-    pub violations: Vec<Violation>,
-    /// How many intended runs did not happen, without a word about the cause.
-    pub lost_in_silence: usize,
-    /// Whether anybody was told of trouble that was not there.
-    pub has_false_alarm: bool,
-}
+use super::{Kind, Violation};
+use crate::simulation::fleet::crontabs::mistake::{Mistake, TWO_JOBS};
+use crate::simulation::fleet::crontabs::record::Record;
+use crate::simulation::fleet::crontabs::story::{END, Intent, Story};
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
 /// Something that people or monitoring were told, and when.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,8 +14,8 @@ struct Warning<'a> {
 }
 
 impl Warning<'_> {
-    fn violates(self, rule: &'static str) -> Result<(), Violation> {
-        Err((rule, example(self.at, self.text)))
+    fn violates(self, kind: Kind) -> Result<(), Violation> {
+        Err(Violation::new(kind, self.at, self.text))
     }
 }
 
@@ -62,11 +49,10 @@ fn mail_and_alarms(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     mail(record).chain(alarms(record))
 }
 
-pub(super) fn judge(story: &Story, record: &Record) -> Verdict {
+pub(in crate::simulation::fleet) fn judge_story(story: &Story, record: &Record) -> Vec<Violation> {
     let false_alarm = check_silence_before_mistake(story, record)
         .and_then(|()| check_silence_after_mistake(story, record))
         .and_then(|()| check_one_job_is_not_called_two(story, record));
-    let has_false_alarm = false_alarm.is_err();
     let explanations = explanations(story, record);
     let unexplained = unexplained_runs(story, record, &explanations);
     let results = [
@@ -77,11 +63,7 @@ pub(super) fn judge(story: &Story, record: &Record) -> Verdict {
         check_alarm_lasts(story, record),
         check_not_tried(record),
     ];
-    Verdict {
-        violations: results.into_iter().filter_map(Result::err).collect(),
-        lost_in_silence: unexplained.iter().filter(|(_, runs)| *runs == 0).count(),
-        has_false_alarm,
-    }
+    results.into_iter().filter_map(Result::err).collect()
 }
 
 /// Returns how long it may take until a mistake, or its end, is noticed.
@@ -94,7 +76,7 @@ fn check_silence_before_mistake(story: &Story, record: &Record) -> Result<(), Vi
     // A host in another zone may start the first wrong line half a day early.
     let earliest = story.trouble.start - DAY / 2;
     match mail(record).chain(diagnoses(record)).min() {
-        Some(first) if first.at < earliest => first.violates("a correct fleet was not silent"),
+        Some(first) if first.at < earliest => first.violates((6, "a correct fleet was not silent")),
         _ => Ok(()),
     }
 }
@@ -103,7 +85,7 @@ fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Vio
     let latest = story.trouble.end + time_to_notice(story);
     let has_no_cause = |notice: &Warning<'_>| story.mistake.is_none() || notice.at > latest;
     match mail_and_alarms(record).find(has_no_cause) {
-        Some(notice) => notice.violates("an alarm without a cause"),
+        Some(notice) => notice.violates((6, "an alarm without a cause")),
         None => Ok(()),
     }
 }
@@ -115,7 +97,7 @@ fn check_one_job_is_not_called_two(story: &Story, record: &Record) -> Result<(),
     }
     let mut notices = mail(record).chain(diagnoses(record));
     match notices.find(|notice| notice.text.contains(TWO_JOBS)) {
-        Some(notice) => notice.violates("one job was called two"),
+        Some(notice) => notice.violates((5, "one job was called two")),
         None => Ok(()),
     }
 }
@@ -140,7 +122,7 @@ fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Warning<'a>> {
 
 fn check_cause_is_named(record: &Record, explanations: &[Warning<'_>]) -> Result<(), Violation> {
     match mail_and_alarms(record).next() {
-        Some(first) if explanations.is_empty() => first.violates("the cause was never named"),
+        Some(first) if explanations.is_empty() => first.violates((5, "the cause was never named")),
         _ => Ok(()),
     }
 }
@@ -191,7 +173,11 @@ fn check_runs(unexplained: &[(Intent, u32)]) -> Result<(), Violation> {
         return Ok(());
     };
     let what = format!("job {job} ran {runs} times");
-    Err(("a run was lost or repeated in silence", example(due, &what)))
+    Err(Violation::new(
+        (1, "a run was lost or repeated in silence"),
+        due,
+        what,
+    ))
 }
 
 /// Checks that what can only be suspected is said at most once, and changes no status.
@@ -199,15 +185,19 @@ fn check_suspicion(story: &Story, record: &Record) -> Result<(), Violation> {
     if let Some(&first) = record.suspected.first()
         && !story.gives_grounds_for_suspicion()
     {
-        return Err(("a suspicion without grounds", example(first, "a check")));
+        return Err(Violation::new(
+            (5, "a suspicion without grounds"),
+            first,
+            "a check",
+        ));
     }
     if let Some(second) = suspicions(record).nth(1) {
-        return second.violates("a suspicion was repeated");
+        return second.violates((6, "a suspicion was repeated"));
     }
     if story.mistake == Some(Mistake::StagingSharesTheKey)
         && let Some(first) = mail(record).chain(diagnoses(record)).min()
     {
-        return first.violates("an alarm without proof");
+        return first.violates((3, "an alarm without proof"));
     }
     Ok(())
 }
@@ -222,7 +212,11 @@ fn check_alarm_lasts(story: &Story, record: &Record) -> Result<(), Violation> {
     let alarm_times = Vec::from_iter(of_two_jobs.map(|alarm| alarm.at));
     let is_quiet = |at: &&i64| proven.contains(*at) && alarm_times.binary_search(at).is_err();
     match record.checks.iter().find(is_quiet) {
-        Some(&at) => Err(("proven jobs were no alarm", example(at, "a check"))),
+        Some(&at) => Err(Violation::new(
+            (1, "proven jobs were no alarm"),
+            at,
+            "a check",
+        )),
         None => Ok(()),
     }
 }
@@ -233,15 +227,8 @@ fn check_not_tried(record: &Record) -> Result<(), Violation> {
     for alarm in alarms(record).filter(|alarm| alarm.text.starts_with("NOT TRIED")) {
         let first_recent = arrivals.partition_point(|at| *at < alarm.at - MINUTE);
         if arrivals.get(first_recent).is_some_and(|at| *at < alarm.at) {
-            return alarm.violates("a host had just tried");
+            return alarm.violates((5, "a host had just tried"));
         }
     }
     Ok(())
-}
-
-fn example(at: i64, text: &str) -> String {
-    format!(
-        "{}: {text}",
-        Timestamp::from_millisecond(at).expect("a time")
-    )
 }

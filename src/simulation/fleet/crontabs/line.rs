@@ -6,10 +6,10 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 
 use super::host::Host;
-use super::scheduler::CronDialect;
+use crate::simulation::fleet::scheduler::CronDialect;
 
 #[derive(Clone, Debug)]
-pub(super) struct Line {
+pub(in crate::simulation::fleet) struct Line {
     pub host: Host,
     /// Which of the key's jobs it starts, from 0.
     pub job: usize,
@@ -32,13 +32,13 @@ pub(super) struct Line {
 
 impl Line {
     /// Gives the scheduler and `--every` the same five fields.
-    pub(super) fn set_fields(&mut self, fields: &str) {
+    pub(in crate::simulation::fleet) fn set_fields(&mut self, fields: &str) {
         self.fields = fields.to_owned();
         self.every = fields.to_owned();
     }
 
     /// Returns a copy of the line that starts another job under the same key.
-    pub(super) fn for_job(&self, job: usize) -> Self {
+    pub(in crate::simulation::fleet) fn for_job(&self, job: usize) -> Self {
         Self {
             job,
             ..self.clone()
@@ -46,6 +46,6 @@ impl Line {
     }
 }
 
-pub(super) fn zone(name: &str) -> TimeZone {
+pub(in crate::simulation::fleet) fn zone(name: &str) -> TimeZone {
     TimeZone::get(name).expect("a zone")
 }

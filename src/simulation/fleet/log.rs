@@ -1,0 +1,166 @@
+//! What really happened in a fleet, and what dblock said about it. Times are true ones.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::cron::DueTime;
+
+/// The end of what has not ended.
+pub(super) const NEVER: i64 = i64::MAX / 2;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Log {
+    pub dues: Vec<DueTime>,
+    pub starts: Vec<Start>,
+    pub runs: Vec<Run>,
+    pub commands: Vec<Command>,
+    pub mails: Vec<Mail>,
+    pub rounds: Vec<Round>,
+    pub notifications: Vec<Notification>,
+    /// When the store was unreachable or read-only.
+    pub outages: Vec<Range<i64>>,
+    pub lost_replies: Vec<i64>,
+    /// From the backup to its restore.
+    pub restores: Vec<Range<i64>>,
+    pub blocks: Vec<Block>,
+    pub downtimes: Vec<Downtime>,
+    pub recipient_failures: Vec<Range<i64>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Starter {
+    Cron,
+    /// A person tries the crontab line.
+    Terminal,
+    /// A person pastes the command from a notification.
+    Advice,
+    /// A command without `--every`.
+    OtherCommand,
+}
+
+/// One `dblock run`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Start {
+    pub job: usize,
+    pub host: usize,
+    pub by: Starter,
+    /// The due time for which cron has started it, or else the latest one.
+    pub due: i64,
+    pub life: Range<i64>,
+    /// `None` if it was killed.
+    pub status: Option<u8>,
+    pub has_run: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Run {
+    pub job: usize,
+    pub host: usize,
+    pub by: Starter,
+    /// Its `DBLOCK_DUE` if the job has a cron expression, and otherwise the due time of its start.
+    pub due: i64,
+    pub life: Range<i64>,
+    pub end: RunEnd,
+    /// Whether its end has reached the store while it had the lease, and nobody had revoked that.
+    pub is_recorded: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum RunEnd {
+    Running,
+    Succeeded,
+    Failed,
+    NotExecuted,
+    Interrupted,
+}
+
+/// A command of a person.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Command {
+    pub at: i64,
+    pub job: Option<usize>,
+    pub name: String,
+    pub status: Option<u8>,
+    pub output: String,
+}
+
+/// What dblock has printed under cron.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Mail {
+    pub at: i64,
+    pub host: usize,
+    pub from: Sender,
+    pub text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Sender {
+    /// Its place in [`Log::starts`].
+    Start(usize),
+    Alert,
+    Metrics,
+}
+
+/// One `dblock alert` that found the store and the recipient working.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Round {
+    pub at: i64,
+    pub host: usize,
+}
+
+/// One of the `changes` in the JSON that the recipient's command gets.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Notification {
+    #[serde(default)]
+    pub at: i64,
+    #[serde(default)]
+    pub host: usize,
+    pub event: String,
+    pub severity: Severity,
+    pub key: Option<String>,
+    pub diagnosis: Option<String>,
+    pub summary: String,
+    pub next_step: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Severity {
+    Info,
+    Warning,
+    Critical,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Block {
+    pub job: usize,
+    pub life: Range<i64>,
+    pub is_announced: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Downtime {
+    pub host: usize,
+    pub life: Range<i64>,
+    pub loses_files: bool,
+}
+
+impl Notification {
+    pub(super) fn is(&self, diagnosis: &str) -> bool {
+        self.diagnosis.as_deref() == Some(diagnosis)
+    }
+
+    /// Returns whether it says that a key is in trouble now.
+    pub(super) fn is_trouble(&self) -> bool {
+        ["trouble", "reminder"].contains(&&*self.event) && !self.is("RESTARTED")
+    }
+
+    pub(super) fn is_recovery(&self) -> bool {
+        self.event == "recovered" && !self.is("RESTARTED")
+    }
+}
+
+pub(super) fn overlap(one: &Range<i64>, other: &Range<i64>) -> bool {
+    one.start <= other.end && other.start <= one.end
+}

@@ -1,0 +1,227 @@
+//! Rule 4: `recovered` and `store-up` are true when they are sent. An incident has one beginning and
+//! one end, also beside older hosts.
+
+use super::Verdict;
+use super::truth::Truth;
+use crate::simulation::fleet::log::{Log, Notification, RunEnd, Severity, Starter, overlap};
+use crate::simulation::fleet::scenario::{Event, Scenario};
+use crate::simulation::fleet::scheduler::{HOUR, MINUTE};
+
+pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+    let sent = truth
+        .notifications
+        .iter()
+        .filter(|it| it.is_trouble() || it.is_recovery());
+    let mut beginning: Option<&Notification> = None;
+    let mut previous: Option<&Notification> = None;
+    for &this in sent {
+        let fault = if this.is_recovery() {
+            fault_of_end(truth, beginning.take(), previous, this)
+        } else {
+            beginning.get_or_insert(this);
+            previous.and_then(|previous| fault_of_trouble(truth, previous, this))
+        };
+        if let Some(kind) = fault {
+            verdict.add((4, kind), this.at, &this.summary);
+        }
+        previous = Some(this);
+    }
+    if let Some((beginning, last)) = beginning.zip(previous)
+        && lacks_its_end(truth, beginning, last)
+    {
+        verdict.add(
+            (4, "an incident has no end"),
+            beginning.at,
+            &beginning.summary,
+        );
+    }
+}
+
+/// dblock-alert(1): "a message may come twice" if a delivery or its record fails. A restored store "has
+/// also forgotten the troubles that were reported since its backup".
+fn may_be_repeated(truth: &Truth<'_>, first: &Notification, second: &Notification) -> bool {
+    let span = first.at..second.at;
+    truth
+        .log
+        .recipient_failures
+        .iter()
+        .any(|it| overlap(it, &span))
+        || truth
+            .log
+            .lost_replies
+            .iter()
+            .any(|at| (span.start..=span.end).contains(at))
+        || truth.log.outages.iter().any(|it| it.contains(&first.at))
+        || truth.has_restore_in(span)
+        || truth.has_restore_in(second.at - 2 * truth.job.period - 13 * HOUR..second.at)
+}
+
+fn fault_of_end(
+    truth: &Truth<'_>,
+    beginning: Option<&Notification>,
+    previous: Option<&Notification>,
+    end: &Notification,
+) -> Option<&'static str> {
+    let Some(beginning) = beginning else {
+        let is_repeated = previous.is_some_and(|it| may_be_repeated(truth, it, end));
+        return (!is_repeated).then_some("a recovery without a beginning");
+    };
+    // dblock-alert(1): "If the trouble is already over by then, you get it as a warning, together with the
+    // recovery." A MISMATCH ends when the hosts agree again.
+    let is_of_job = beginning.at < end.at && !previous.is_some_and(|it| it.is("MISMATCH"));
+    let last_run = truth
+        .last_run_ended_by(end.at)
+        .filter(|run| !truth.is_forgotten(run.life.end, end.at));
+    // dblock-alert(1): a job also recovers if it "no longer needs attention for another reason".
+    if last_run.is_some_and(|run| run.by == Starter::OtherCommand) {
+        return None;
+    }
+    let has_failed = last_run.is_some_and(|run| {
+        run.end != RunEnd::Succeeded && !truth.is_settled_in(run.life.end..end.at)
+    });
+    let is_tolerated = truth
+        .job
+        .grace
+        .is_some_and(|grace| grace >= 2 * truth.job.period);
+    if has_failed && !is_tolerated {
+        return Some("a job has recovered although its last run has failed");
+    }
+    let has_success =
+        truth.is_settled_in(beginning.at..end.at) || truth.has_restore_in(beginning.at..end.at);
+    (is_of_job && !has_success).then_some("a job has recovered without a success")
+}
+
+fn fault_of_trouble(
+    truth: &Truth<'_>,
+    previous: &Notification,
+    this: &Notification,
+) -> Option<&'static str> {
+    if may_be_repeated(truth, previous, this) {
+        return None;
+    }
+    if previous.is_recovery() {
+        let has_news = truth.dues.iter().any(|due| {
+            overlap(
+                &(due.at..due.at + due.grace + truth.job.period / 2),
+                &(previous.at..this.at),
+            )
+        }) || truth
+            .starts
+            .iter()
+            .any(|start| overlap(&start.life, &(previous.at..this.at)));
+        let is_same_round = this.at - previous.at < 10 * MINUTE && this.host != previous.host;
+        return (this.event == "reminder"
+            || (is_same_round && !has_news)
+            || this.at == previous.at)
+            .then_some("hosts take turns at trouble and recovery");
+    }
+    let is_same = (&this.diagnosis, this.severity) == (&previous.diagnosis, previous.severity);
+    let is_too_soon = this.event == "trouble" || this.at - previous.at < 23 * HOUR;
+    (is_same && is_too_soon).then_some("the same trouble is sent again")
+}
+
+fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notification) -> bool {
+    let Some(last_round) = truth.log.rounds.last().map(|round| round.at) else {
+        return false;
+    };
+    let is_bad = |due: &&&_| !truth.runs.iter().any(|run| truth.covers(run, due));
+    let bad_dues = truth
+        .dues
+        .iter()
+        .filter(is_bad)
+        .filter(|due| due.at + due.grace < last_round)
+        .map(|due| due.next);
+    let bad_runs = truth
+        .runs
+        .iter()
+        .filter(|run| {
+            run.end != RunEnd::Succeeded && run.life.start < last_round - truth.job.length * 2
+        })
+        .map(|run| run.life.end);
+    let troubled_until = bad_dues.chain(bad_runs).fold(beginning.at, i64::max);
+    let Some(success) = truth.successes().find(|run| run.life.end > troubled_until) else {
+        return false;
+    };
+    // dblock-alert(1): a job that fails on and off has to stay healthy for "at least 3 hours and at most 12".
+    let is_flapping = truth.had_trouble_shortly_before(last.at)
+        || truth.runs.iter().any(|run| {
+            run.end != RunEnd::Succeeded && truth.is_settled_in(beginning.at..run.life.end)
+        });
+    let hold = if is_flapping {
+        13 * HOUR
+    } else {
+        3 * HOUR + 10 * MINUTE
+    };
+    // operating.md: after a restore, "Close by hand those that stay open." A MISMATCH lasts while its cause does.
+    let may_stay =
+        truth.has_restore_in(beginning.at..last_round) || truth.clock_error(last_round) > 0;
+    let mut rounds = truth
+        .log
+        .rounds
+        .iter()
+        .filter(|round| round.at > success.life.end);
+    let first_look = rounds.next().map_or(last_round, |round| round.at);
+    !may_stay && last_round > first_look + hold
+}
+
+pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict) {
+    for host in 0..scenario.hosts.len() {
+        // alerts.md: "You have to resolve a store-down incident by hand if its host is gone, or if you have
+        // given the host another store URL."
+        let has_forgotten = |from: i64, to: i64| {
+            let is_new_url = |(at, event): &(i64, Event)| {
+                matches!(
+                    event,
+                    Event::Restore {
+                        has_new_url: true,
+                        ..
+                    }
+                ) && (from..=to).contains(at)
+            };
+            log.downtimes
+                .iter()
+                .any(|it| it.host == host && it.loses_files && (from..=to).contains(&it.life.start))
+                || scenario.events.iter().any(is_new_url)
+        };
+        let mut open: Option<&Notification> = None;
+        for this in log
+            .notifications
+            .iter()
+            .filter(|it| it.host == host && it.key.is_none())
+        {
+            let is_down = log.outages.iter().any(|outage| outage.contains(&this.at));
+            let is_up_event = this.event == "store-up";
+            let kind = match open {
+                _ if is_down == is_up_event => Some("a message about the store is false"),
+                None if is_up_event => Some("store-up without store-down"),
+                Some(down)
+                    if !is_up_event
+                        && down.severity >= this.severity
+                        && !has_forgotten(down.at, this.at) =>
+                {
+                    Some("store-down is sent again")
+                }
+                _ => None,
+            };
+            if let Some(kind) = kind {
+                verdict.add((4, kind), this.at, &this.summary);
+            }
+            open = (!is_up_event).then_some(this);
+        }
+        let last_round = log.rounds.iter().rfind(|round| round.host == host);
+        if let Some((down, round)) = open.zip(last_round)
+            && round.at > down.at
+            && !has_forgotten(down.at, round.at)
+        {
+            verdict.add((4, "store-down has no end"), down.at, &down.summary);
+        }
+    }
+    let is_page = |it: &&Notification| it.key.is_none() && it.severity == Severity::Critical;
+    for page in log.notifications.iter().filter(is_page) {
+        // dblock-alert(1): "The store has been unavailable for a minute".
+        let is_down = |at: i64| log.outages.iter().any(|outage| outage.contains(&at));
+        if !is_down(page.at + MINUTE) {
+            verdict.add((3, "a short outage is critical"), page.at, &page.summary);
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Judges a log by the six rules of docs/testing.md. It uses nothing of dblock's own code.
+//!
+//! Each exception quotes the sentence of the manual that states the limit. One that has no such
+//! sentence begins with "Not in the manual".
+//!
+//! | file | rule |
+//! |---|---|
+//! | `truth.rs` | none: the questions that several rules ask about a job |
+//! | `reported.rs` | 1. Each due time has a success, was resolved, or is reported. |
+//! | `repeats.rs` | 2. No due time is started more often than its entry allows. |
+//! | `critical.rs` | 3. What stays broken is critical, and nothing else is. |
+//! | `incidents.rs` | 4. An incident has one beginning and one true end. |
+//! | `statements.rs` | 5. What dblock states, predicts or advises is true. |
+//! | `quiet.rs` | 6. A healthy fleet is silent, and a lasting cause mails once a day. |
+//! | `crontabs.rs` | all of them, for crontabs with quirks and mistakes |
+
+mod critical;
+mod crontabs;
+mod incidents;
+mod quiet;
+mod repeats;
+mod reported;
+mod statements;
+mod truth;
+
+pub(super) use self::crontabs::judge_story;
+use self::truth::Truth;
+use super::log::Log;
+use super::scenario::Scenario;
+
+#[derive(Clone, Debug)]
+pub(super) struct Violation {
+    pub kind: Kind,
+    pub at: i64,
+    pub detail: String,
+}
+
+impl Violation {
+    fn new(kind: Kind, at: i64, detail: impl Into<String>) -> Self {
+        Self {
+            kind,
+            at,
+            detail: detail.into(),
+        }
+    }
+}
+
+/// The number of a rule, and the way in which it is broken.
+pub(super) type Kind = (u8, &'static str);
+
+#[derive(Default)]
+struct Verdict(Vec<Violation>);
+
+impl Verdict {
+    /// Only the first of a kind is kept, because the others tend to follow from it.
+    fn add(&mut self, kind: Kind, at: i64, detail: impl Into<String>) {
+        if self.0.iter().all(|known| known.kind != kind) {
+            self.0.push(Violation::new(kind, at, detail));
+        }
+    }
+}
+
+pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
+    let mut verdict = Verdict::default();
+    for job in 0..scenario.jobs.len() {
+        let truth = Truth::of(scenario, log, job);
+        reported::check(&truth, &mut verdict);
+        repeats::check(&truth, &mut verdict);
+        critical::check(&truth, &mut verdict);
+        incidents::check(&truth, &mut verdict);
+        statements::check(&truth, &mut verdict);
+        quiet::check(&truth, &mut verdict);
+    }
+    incidents::check_store(scenario, log, &mut verdict);
+    quiet::check_monitoring(log, &mut verdict);
+    verdict.0
+}

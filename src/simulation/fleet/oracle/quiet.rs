@@ -1,0 +1,185 @@
+//! Rule 6: a healthy fleet sends no mail, and a lasting cause at most one a day for each host and job.
+
+use std::ops::Range;
+
+use super::Verdict;
+use super::truth::Truth;
+use crate::simulation::fleet::log::{Log, Mail, RunEnd, Sender, Severity, Start, overlap};
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
+
+/// A daily line comes a little sooner when the clocks change, or when starts give up at different times.
+const ALMOST_A_DAY: i64 = 22 * HOUR;
+
+pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for (mail, start) in &truth.mails {
+        if !has_cause(truth, start) {
+            verdict.add((6, "a healthy job sends mail"), mail.at, &mail.text);
+        }
+    }
+    let blocks = truth
+        .blocks
+        .iter()
+        .map(|block| (block.life.clone(), "a block mails more than once a day"));
+    let outages = truth
+        .log
+        .outages
+        .iter()
+        .map(|outage| (outage.clone(), "an outage mails more than once a day"));
+    let runs = truth
+        .runs
+        .iter()
+        .map(|run| (run.life.clone(), "a long run mails more than once a day"));
+    for (cause, kind) in blocks.chain(outages).chain(runs) {
+        // The host whose own job is stopped has something else to say.
+        let of_cause = truth
+            .mails
+            .iter()
+            .filter(|(_, start)| !start.has_run && cause.start <= start.life.start);
+        if let Some(mail) = second_in_a_day(truth.log, of_cause.map(|(mail, _)| *mail), &cause) {
+            verdict.add((6, kind), mail.at, &mail.text);
+        }
+    }
+    check_notifications(truth, verdict);
+}
+
+fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
+    let life = start.life.start - MINUTE..start.life.end;
+    // In a script, whatever holds up one step makes the later ones late.
+    let is_affected = |job: usize| job == truth.number || truth.scenario.is_script;
+    let since = if truth.scenario.is_script {
+        start.due..start.life.end
+    } else {
+        life
+    };
+    let has_odd_run = truth
+        .log
+        .runs
+        .iter()
+        .filter(|run| is_affected(run.job))
+        .any(|run| {
+            let is_usual = run.due == start.due
+                && run.end == RunEnd::Succeeded
+                && run.life.end - run.life.start <= 2 * truth.job.length
+                && run.by == start.by;
+            !is_usual && (run.due == start.due || overlap(&run.life, &since))
+        });
+    has_odd_run
+        || truth.has_outage_in(since.clone())
+        || truth
+            .log
+            .blocks
+            .iter()
+            .any(|block| is_affected(block.job) && overlap(&block.life, &since))
+        || truth.clock_error(start.life.end) > 0
+}
+
+fn second_in_a_day<'a>(
+    log: &Log,
+    mails: impl Iterator<Item = &'a Mail>,
+    cause: &Range<i64>,
+) -> Option<&'a Mail> {
+    let mails = Vec::from_iter(mails.filter(|mail| cause.contains(&mail.at)));
+    let is_repeat = |first: &Mail, second: &Mail| {
+        let span = first.at..second.at;
+        // Another cause may begin or end between the two, and a host without its files knows nothing.
+        let mut others = log
+            .outages
+            .iter()
+            .chain(&log.recipient_failures)
+            .chain(log.blocks.iter().map(|it| &it.life));
+        let has_changed = others.any(|other| {
+            other != cause && (span.contains(&other.start) || span.contains(&other.end))
+        }) || log.restores.iter().any(|it| span.contains(&it.end))
+            || log
+                .downtimes
+                .iter()
+                .any(|it| it.loses_files && span.contains(&it.life.start));
+        first.host == second.host
+            && (1..ALMOST_A_DAY).contains(&(second.at - first.at))
+            && !has_changed
+    };
+    mails
+        .iter()
+        .copied()
+        .find(|second| mails.iter().any(|first| is_repeat(first, second)))
+}
+
+fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
+    let sent = &truth.notifications;
+    let has_lost_one = |now| {
+        truth.dues.iter().any(|due| {
+            due.at < now
+                && truth
+                    .runs_for(due.at)
+                    .all(|run| run.life.end > now || run.end != RunEnd::Succeeded)
+        })
+    };
+    let is_healthy =
+        |now: i64| truth.scenario.events.iter().all(|(at, _)| *at > now) && !has_lost_one(now);
+    if let Some(first) = sent.first().filter(|first| is_healthy(first.at)) {
+        verdict.add(
+            (6, "a healthy job causes a notification"),
+            first.at,
+            &first.summary,
+        );
+    }
+    // alerts.md: for a job that fails on and off, "The first failure and the first recovery. What follows is
+    // one long problem".
+    let mut messages = Vec::from_iter(sent.iter().map(|it| it.at));
+    messages.dedup();
+    let causes = truth.scenario.events.len()
+        + truth
+            .log
+            .runs
+            .iter()
+            .filter(|run| run.by != crate::simulation::fleet::log::Starter::Cron)
+            .count();
+    if let Some(flood) = messages
+        .windows(4 * causes.max(1) + 2)
+        .find(|it| it[it.len() - 1] - it[0] < DAY)
+    {
+        verdict.add(
+            (6, "a job causes a flood of notifications"),
+            flood[0],
+            &truth.job.key,
+        );
+    }
+    // alerts.md: a block with --for gives "info at the beginning and at the end".
+    if let ([block], [_]) = (&truth.blocks[..], &truth.scenario.events[..])
+        && block.is_announced
+        && let Some(loud) = sent
+            .iter()
+            .find(|it| it.severity > Severity::Info && !it.is("STUCK"))
+    {
+        verdict.add(
+            (6, "maintenance causes more than information"),
+            loud.at,
+            &loud.summary,
+        );
+    }
+}
+
+pub(super) fn check_monitoring(log: &Log, verdict: &mut Verdict) {
+    let lines = [
+        (
+            Sender::Alert,
+            "alert mails without a cause",
+            "alert mails more than once a day",
+        ),
+        (
+            Sender::Metrics,
+            "metrics mails without a cause",
+            "metrics mails more than once a day",
+        ),
+    ];
+    let causes = || log.outages.iter().chain(&log.recipient_failures);
+    for (sender, without_cause, too_often) in lines {
+        let mails = || log.mails.iter().filter(move |mail| mail.from == sender);
+        if let Some(mail) = mails().find(|mail| !causes().any(|cause| cause.contains(&mail.at))) {
+            verdict.add((6, without_cause), mail.at, &mail.text);
+        }
+        if let Some(mail) = causes().find_map(|cause| second_in_a_day(log, mails(), cause)) {
+            verdict.add((6, too_often), mail.at, &mail.text);
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Rule 2: no due time is started more often than its entry allows.
+
+use super::Verdict;
+use super::truth::Truth;
+use crate::simulation::fleet::log::{Run, RunEnd, Starter};
+use crate::simulation::fleet::scheduler::SECOND;
+
+pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for (place, run) in truth.runs.iter().enumerate() {
+        // jobs.md: "--trigger manual" overrides the limits. Rule 5 judges the advice that has it.
+        if matches!(run.by, Starter::Cron | Starter::Terminal)
+            && let Some(kind) = fault(truth, run, &truth.runs[..place])
+        {
+            verdict.add((2, kind), run.life.start, &truth.job.key);
+        }
+    }
+}
+
+fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> {
+    let (job, now) = (truth.job, run.life.start);
+    // operating.md: after a restore, "a host that starts it again runs it again, even with --at-most-once".
+    // jobs.md: "The command cannot be executed: runs again".
+    let counts = |it: &&&Run| {
+        it.due == run.due
+            && it.by != Starter::OtherCommand
+            && it.end != RunEnd::NotExecuted
+            && !truth.is_forgotten(it.life.start, now)
+            && !truth.is_forgotten(it.life.end, now)
+    };
+    let earlier = Vec::from_iter(before.iter().filter(counts));
+    if job.at_most_once && !earlier.is_empty() {
+        return Some("a second start under --at-most-once");
+    }
+    // schedules.md: "A wrong clock may cause one extra run." dblock-retire(1): the store forgets the job.
+    // schedules.md: with an interval, "the due time is the moment at which the host started the job".
+    let is_own_due_time = job.is_interval && run.by == Starter::Terminal;
+    if truth.clock_error(now) > 0 || truth.removed_at() < now || is_own_due_time {
+        return None;
+    }
+    // schedules.md: "If the store is unreachable from the end of the job until its lease expires, dblock
+    // cannot record the success. The job then runs again."
+    if earlier
+        .iter()
+        .any(|it| it.end == RunEnd::Succeeded && it.is_recorded)
+    {
+        return Some("a run after a success");
+    }
+    if job
+        .wait
+        .is_some_and(|wait| now > run.due + wait + 2 * SECOND)
+        && !job.is_interval
+    {
+        return Some("a run begins later than --wait allows");
+    }
+    // upgrading.md: 0.2.2 "still runs a job with an interval" that was resolved.
+    let ignores_resolution = job.is_interval && truth.is_oldest_version(run.host);
+    let due = truth.dues.iter().find(|due| due.at == run.due)?;
+    if truth
+        .resolved_at(due)
+        .is_some_and(|at| at < now && !truth.is_forgotten(at, now))
+        && !ignores_resolution
+    {
+        return Some("a run after its due time was resolved");
+    }
+    // schedules.md: "--tries does not limit you" in a terminal.
+    let tries = usize::from(job.tries.filter(|_| run.by == Starter::Cron)?);
+    let by_cron = || earlier.iter().filter(|it| it.by == Starter::Cron);
+    let failures = by_cron()
+        .filter(|it| it.end == RunEnd::Failed && it.is_recorded)
+        .count();
+    // jobs.md: "Only the first interruption of a due time is free". upgrading.md: before 0.2.3, "only further
+    // crashes use up tries".
+    let has_old_host =
+        by_cron().any(|it| truth.is_oldest_version(it.host)) || truth.is_oldest_version(run.host);
+    (failures >= tries || (by_cron().count() > tries && !has_old_host))
+        .then_some("more runs than --tries allows")
+}

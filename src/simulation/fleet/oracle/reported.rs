@@ -1,0 +1,149 @@
+//! Rule 1: each due time has a success, was resolved, or is reported.
+
+use super::Verdict;
+use super::truth::{TTL, Truth};
+use crate::simulation::fleet::cron::DueTime;
+use crate::simulation::fleet::log::{RunEnd, Severity, Starter};
+use crate::simulation::fleet::scenario::AlertLine;
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
+
+pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for due in &truth.dues {
+        let has_success = truth.runs.iter().any(|run| truth.covers(run, due));
+        // A gap is known once the job has succeeded again.
+        let has_had_time =
+            due.next + due.grace.min(truth.job.period) + truth.job.period / 2 < truth.scenario.end;
+        let is_still_running = truth
+            .runs
+            .iter()
+            .any(|run| run.end == RunEnd::Running && run.life.start < due.next);
+        // dblock-retire(1): "Retiring a key silences its alert."
+        let is_retired = truth.removed_at() < truth.scenario.end;
+        if has_success
+            || !has_had_time
+            || is_still_running
+            || is_retired
+            || truth.resolved_at(due).is_some()
+        {
+            continue;
+        }
+        if truth.scenario.alert == AlertLine::None {
+            check_mail(truth, due, verdict);
+        } else {
+            check_notifications(truth, due, verdict);
+        }
+    }
+    if truth.scenario.alert != AlertLine::None {
+        check_restarts(truth, verdict);
+    }
+}
+
+fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
+    // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
+    // failure only if no run succeeds within that grace."
+    if due.grace >= 2 * truth.job.period && truth.is_settled_in(due.at..due.at + due.grace + MINUTE)
+    {
+        return;
+    }
+    // dblock-alert(1): it "reports the first two such gaps at once. It sums up further ones once a day".
+    let gaps = truth
+        .notifications
+        .iter()
+        .filter(|it| it.event == "missed" && it.at > due.at - DAY);
+    if gaps.count() >= 2 && truth.scenario.end < due.at + DAY + HOUR {
+        return;
+    }
+    let since = truth
+        .runs_for(due.at)
+        .map(|run| run.life.start)
+        .fold(due.at, i64::min);
+    let later = truth.notifications.iter().filter(|it| it.at >= since);
+    let reports = later.filter(|it| it.is_trouble() || it.event == "missed");
+    let gravest = reports
+        .map(|it| it.severity)
+        .max()
+        .max(truth.open_incident(due.at + due.grace));
+    let has_begun = truth.runs_for(due.at).next().is_some();
+    let is_maintenance =
+        !has_begun && truth.has_maintenance_in(due.at..due.at + truth.job.period / 2);
+    let kind = match gravest {
+        None => "a due time is lost in silence",
+        Some(Severity::Info) if has_begun => "a run without a success passes for maintenance",
+        Some(Severity::Info) if !is_maintenance => "a lost due time passes for maintenance",
+        Some(_) => return,
+    };
+    verdict.add(
+        (1, kind),
+        due.at,
+        format!("{} had no success for this due time", truth.job.key),
+    );
+}
+
+/// Without an alert line, a host that sees a run fail or lost has to say so.
+fn check_mail(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
+    // A job that fails prints its own error.
+    let has_failed = truth.runs_for(due.at).any(|run| run.end == RunEnd::Failed);
+    // schedules.md: "Each host prints a line about an outage once for each job, and again each day", and
+    // during a block with an end "only the first attempt prints a line".
+    let is_repeated = |at: i64| {
+        let mut blocks = truth.blocks.iter();
+        at > due.at - DAY - HOUR
+            || blocks.any(|block| block.life.contains(&at) && block.life.end > due.at)
+    };
+    let has_mail = truth.mails.iter().any(|(mail, _)| is_repeated(mail.at));
+    let last_end = truth.runs_for(due.at).map(|run| run.life.end).max();
+    let starts = truth
+        .starts
+        .iter()
+        .filter(|start| start.due == due.at && start.by == Starter::Cron);
+    // dblock-run(1): a host "exits with 0 without knowing how that run will end". One that was killed
+    // says nothing.
+    let mut witnesses =
+        starts.filter(|start| !start.has_run && last_end.is_none_or(|end| start.life.end >= end));
+    let is_witness = |status: Option<u8>, at: i64| match status {
+        Some(0) => last_end.is_none_or(|end| at > end + TTL),
+        status => status.is_some(),
+    };
+    if !has_failed && !has_mail && witnesses.any(|start| is_witness(start.status, start.life.end)) {
+        let kind = match last_end {
+            Some(_) => "no host mails that a run was interrupted",
+            None => "no host mails that a run was lost",
+        };
+        verdict.add(
+            (1, kind),
+            due.at,
+            format!("{} had no success for this due time", truth.job.key),
+        );
+    }
+}
+
+/// jobs.md: with `--tries`, an interrupted job "runs again, and you are told".
+fn check_restarts(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for pair in truth.runs.windows(2).filter(|_| truth.job.tries.is_some()) {
+        let (first, second) = (pair[0], pair[1]);
+        let are_crons = first.by == Starter::Cron && second.by == Starter::Cron;
+        let is_restart = are_crons && first.end == RunEnd::Interrupted && first.due == second.due;
+        // upgrading.md: "There is no warning if two such hosts hand over a job", and such a host's own
+        // shutdown counts as a failure.
+        let may_be_unknown = truth.is_oldest_version(first.host)
+            || truth.has_restore_in(first.life.start..truth.scenario.end)
+            || truth.removed_at() < truth.scenario.end;
+        let mut later_rounds = truth
+            .log
+            .rounds
+            .iter()
+            .filter(|it| it.at > second.life.start);
+        let has_been_looked_at = later_rounds.any(|round| !truth.is_oldest_version(round.host));
+        let is_reported = truth
+            .notifications
+            .iter()
+            .any(|it| it.is("RESTARTED") && it.at >= second.life.start);
+        if is_restart && !may_be_unknown && has_been_looked_at && !is_reported {
+            verdict.add(
+                (1, "a second start is not reported"),
+                second.life.start,
+                &truth.job.key,
+            );
+        }
+    }
+}

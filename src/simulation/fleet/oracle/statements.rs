@@ -1,0 +1,216 @@
+//! Rule 5: what a command or a message states or predicts is true. Its advice repeats no finished run
+//! and hides no fault.
+
+use super::Verdict;
+use super::truth::{TTL, Truth};
+use crate::simulation::fleet::log::{Notification, RunEnd, Start, Starter, overlap};
+use crate::simulation::fleet::scenario::{Event, host_name};
+use crate::simulation::fleet::scheduler::{MINUTE, SECOND};
+
+pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for start in truth
+        .starts
+        .iter()
+        .filter(|start| is_false_success(truth, start))
+    {
+        let detail = format!("{} on {}", truth.job.key, host_name(start.host));
+        verdict.add(
+            (5, "a start exits with 0 although no host has run the job"),
+            start.life.end,
+            detail,
+        );
+    }
+    for notification in &truth.notifications {
+        if let Some(kind) = falsehood(truth, notification) {
+            let advice = notification.next_step.as_deref().unwrap_or("nothing");
+            verdict.add(
+                (5, kind),
+                notification.at,
+                format!("{}; do now: {advice}", notification.summary),
+            );
+        }
+    }
+    check_promises_of_blocks(truth, verdict);
+    check_advised_runs(truth, verdict);
+    for run in truth
+        .runs
+        .iter()
+        .filter(|run| run.by == Starter::Cron && truth.clock_error(run.life.start) == 0)
+    {
+        if !truth
+            .starts
+            .iter()
+            .any(|start| start.has_run && (start.host, start.due) == (run.host, run.due))
+            && !truth.scenario.is_script
+        {
+            verdict.add((5, "DBLOCK_DUE is wrong"), run.life.start, &truth.job.key);
+        }
+    }
+}
+
+/// dblock-run(1): status 0 without a run means that "another host has run the job or is running it, or
+/// somebody has resolved its due time".
+fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
+    let now = start.life.end;
+    let Some(due) = truth.dues.iter().find(|due| due.at == start.due) else {
+        return false;
+    };
+    if start.by != Starter::Cron
+        || start.has_run
+        || start.status != Some(0)
+        || truth.clock_error(now) > 0
+    {
+        return false;
+    }
+    let is_served = truth.runs.iter().any(|run| {
+        let has_succeeded = run.life.end <= now
+            && (truth.covers(run, due) || (run.end == RunEnd::Succeeded && run.due > due.at));
+        // A host that has died looks alive until its lease has expired.
+        let is_running =
+            (run.life.start..run.life.end + TTL).contains(&now) && run.by != Starter::OtherCommand;
+        has_succeeded || is_running
+    });
+    !is_served && truth.resolved_at(due).is_none_or(|at| at > now)
+}
+
+fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
+    let (now, text) = (sent.at, sent.summary.to_lowercase());
+    let is_restored = truth.has_restore_in(truth.scenario.begin..now);
+    let last_run = truth.last_run_ended_by(now).filter(|_| !is_restored);
+    // upgrading.md: if a host of 0.2.2 "is shut down, its job's end uses up a try", like a failure.
+    if let Some(run) = last_run
+        .filter(|run| !truth.is_oldest_version(run.host) && !truth.is_oldest_version(sent.host))
+    {
+        if text.contains("the last run failed") && run.end == RunEnd::Interrupted {
+            return Some("an interrupted run is called failed");
+        }
+        if text.contains("the last run was interrupted")
+            && run.end == RunEnd::Failed
+            && run.is_recorded
+        {
+            return Some("a failed run is called interrupted");
+        }
+    }
+    if text.contains("it succeeded at")
+        && !truth
+            .successes()
+            .any(|run| run.life.end <= now && text.ends_with(&host_name(run.host)))
+    {
+        // upgrading.md: 0.2.2 "takes dblock resolve for a success on a host called (resolved)".
+        return (!truth.is_oldest_version(sent.host)).then_some("a success is made up");
+    }
+    let is_lost = |due: &&_| {
+        !truth.runs.iter().any(|run| {
+            run.is_recorded && run.life.end <= now && truth.covers(run, due) && run.due == due.at
+        })
+    };
+    let has_lost_one = truth.dues.iter().any(|due| due.at < now && is_lost(due));
+    if sent.event == "missed" && !has_lost_one && !is_restored {
+        return Some("a due time with a success is called missed");
+    }
+    // dblock-status(1): "Either no host has started it, or none could reach the store."
+    let has_just_tried = |start: &&Start| {
+        start.by == Starter::Cron
+            && (now - truth.job.period / 4..now - MINUTE).contains(&start.life.start)
+            && !truth.has_outage_in(start.life.clone())
+            && start.life.end - start.life.start > 30 * SECOND
+    };
+    if sent.is_trouble()
+        && text.contains("no host has tried")
+        && !is_restored
+        && truth.starts.iter().any(has_just_tried)
+    {
+        return Some("a job that a host has just tried is called not tried");
+    }
+    if sent.is("MISMATCH") && sent.is_trouble() && truth.clock_error(now) == 0 {
+        return Some("a correct crontab has a mismatch");
+    }
+    if sent.is("RESTARTED")
+        && !truth
+            .runs
+            .iter()
+            .any(|run| run.end != RunEnd::Succeeded || !run.is_recorded)
+        && truth.log.lost_replies.is_empty()
+        && !is_restored
+    {
+        return Some("a restart is made up");
+    }
+    advises_a_finished_run(truth, sent).then_some("a finished run is advised again")
+}
+
+fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
+    let advice = sent.next_step.as_deref().unwrap_or_default();
+    let is_rerun = advice.starts_with("cd /srv && ") || advice.starts_with("run its crontab line");
+    let Some(due) = truth
+        .dues
+        .iter()
+        .rfind(|due| due.at <= sent.at)
+        .filter(|_| is_rerun)
+    else {
+        return false;
+    };
+    let last_run = truth.last_run_ended_by(sent.at);
+    last_run.is_some_and(|run| {
+        // operating.md: without the memory of an alert line, dblock "cannot know of the restore".
+        let is_known = !truth.is_forgotten(run.life.end, sent.at)
+            || truth.remembers(sent.host, run.life.end..sent.at, sent.at);
+        run.due == due.at && run.end == RunEnd::Succeeded && run.is_recorded && is_known
+    })
+}
+
+/// A host may have run the job by the time that a person pastes the command.
+fn check_advised_runs(truth: &Truth<'_>, verdict: &mut Verdict) {
+    // operating.md: for an interval, the command runs the job for "the moment of the run".
+    let is_advised = |run: &&&crate::simulation::fleet::log::Run| {
+        run.by == Starter::Advice && !truth.job.is_interval
+    };
+    for run in truth.runs.iter().filter(is_advised) {
+        let now = run.life.start;
+        let mut earlier = truth
+            .runs_for(run.due)
+            .filter(|it| it.life.end <= now && !truth.is_forgotten(it.life.end, now));
+        if earlier.any(|it| it.end == RunEnd::Succeeded && it.is_recorded) {
+            verdict.add(
+                (5, "an advised command repeats a finished run"),
+                now,
+                &truth.job.key,
+            );
+        }
+    }
+}
+
+/// dblock-block(1): "If the block ends before that, the run is only put off. dblock block names such runs."
+fn check_promises_of_blocks(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for command in truth.commands("block") {
+        let Some(block) = truth
+            .blocks
+            .iter()
+            .find(|block| block.life.start == command.at)
+        else {
+            continue;
+        };
+        let is_promised = match command.job {
+            Some(_) => command.output.contains("only put off"),
+            None => command.output.contains(&format!("{} of ", truth.job.key)),
+        };
+        // No prediction holds if something else happens to the job.
+        let span = command.at - 2 * truth.job.period..block.life.end + 2 * MINUTE;
+        let is_disturbance = |(at, event): &&(i64, Event)| {
+            *at != command.at && *at < span.end && !matches!(event, Event::Gc | Event::Declare)
+        };
+        let is_disturbed = truth.scenario.events.iter().any(|it| is_disturbance(&it));
+        let has_run = truth.runs.iter().any(|run| {
+            overlap(
+                &(run.life.start..run.life.start),
+                &(block.life.end..span.end),
+            )
+        });
+        if is_promised && !is_disturbed && !has_run {
+            verdict.add(
+                (5, "block promises a run that does not come"),
+                command.at,
+                &command.output,
+            );
+        }
+    }
+}

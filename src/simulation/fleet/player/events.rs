@@ -1,0 +1,311 @@
+//! The events of a scenario: what happens to hosts and to the store, and what people do.
+
+use std::io::Write as _;
+
+use super::process::Launch;
+use super::{Happening, Player, url};
+use crate::job::supervisor::Event as Report;
+use crate::lock::{End, Ending, Entry, Key, Revocation, State, millis};
+use crate::simulation::fleet::log::{Block, Command, Downtime, NEVER, RunEnd, Starter};
+use crate::simulation::fleet::scenario::{Event, Hosts, Job, PowerOff, length_word, words, zone};
+use crate::simulation::fleet::scheduler::MINUTE;
+use crate::store::simulated::{self, Tables};
+use crate::store::{Limits, StoreError};
+use crate::system::signals::Sig;
+
+pub(super) struct Backup {
+    at: i64,
+    tables: Tables,
+    blocks: Vec<Block>,
+}
+
+impl Player<'_> {
+    pub(super) fn plan_events(&mut self) {
+        for (at, event) in &self.scenario.events {
+            // The last look before an event decides what a host remembers.
+            self.plan_round(at - 5 * MINUTE);
+            if let Event::Restore { age, .. } = event {
+                self.plan(at - age, Happening::Backup { restored_at: *at });
+            }
+            self.plan(*at, Happening::Event(event.clone()));
+        }
+    }
+
+    pub(super) fn apply(&mut self, event: &Event) {
+        self.stir();
+        let now = self.now;
+        match *event {
+            // `job.rs` looks these up when a run begins.
+            Event::Fails { .. }
+            | Event::Flaps { .. }
+            | Event::NextRunTakes { .. }
+            | Event::NextRunHangs { .. }
+            | Event::CannotBeExecuted { .. } => {}
+            Event::HostsOff {
+                which,
+                how,
+                length,
+                loses_files,
+            } => self.switch_off(which, how, length, loses_files),
+            Event::WrongClock { host, by } => self.hosts[host].borrow_mut().clock_error = by,
+            Event::NewZone { zone: ref name } => {
+                self.hosts
+                    .iter()
+                    .for_each(|host| host.borrow_mut().zone = zone(name));
+                self.declare();
+            }
+            Event::StoreUnreachable { length } => {
+                self.unreachable_until = self.unreachable_until.max(now + length);
+                self.note_outage(length);
+            }
+            Event::StoreReadOnly { length } => {
+                self.read_only_until = self.read_only_until.max(now + length);
+                self.note_outage(length);
+            }
+            Event::LostReply { after_writes } => {
+                self.database().writes_until_lost_reply = Some(after_writes)
+            }
+            Event::Restore { has_new_url, .. } => self.restore(has_new_url),
+            Event::RecipientFails { length } => {
+                self.log.recipient_failures.push(now..now + length);
+                self.plan(now + length, Happening::Repair);
+            }
+            Event::Block {
+                job,
+                length,
+                is_announced,
+            } => self.block(job, length, is_announced),
+            Event::Unblock { job } => self.unblock(job),
+            Event::Resolve { job } => drop(self.on_key(job, "resolve", "--reason done")),
+            Event::Retire { job } => drop(self.on_key(job, "retire", "")),
+            Event::ForceRelease { job } => self.force_release(job),
+            Event::Gc => drop(self.command(None, "dblock gc")),
+            Event::Move { job, ref fields } => {
+                self.jobs[job].fields.clone_from(fields);
+                self.declare();
+            }
+            Event::Declare => self.declare(),
+            Event::TryInTerminal { job } => {
+                self.type_in(job, Starter::Terminal, self.jobs[job].words(), None)
+            }
+            Event::OtherCommand { job, length } => {
+                let line = format!("dblock run --key {} -- /opt/migrate.sh", self.jobs[job].key);
+                self.type_in(job, Starter::OtherCommand, words(&line), Some(length));
+            }
+        }
+    }
+
+    fn on_key(&mut self, job: usize, command: &str, options: &str) -> bool {
+        self.command(
+            Some(job),
+            &format!("dblock {command} {} {options}", self.jobs[job].key),
+        )
+    }
+
+    fn type_in(&mut self, job: usize, by: Starter, words: Vec<String>, length: Option<i64>) {
+        if let Some(host) = self.host_of_people().filter(|_| !self.is_removed(job)) {
+            self.launch(Launch {
+                host,
+                job,
+                by,
+                due: None,
+                words,
+                length,
+            });
+        }
+    }
+
+    fn is_removed(&self, job: usize) -> bool {
+        let mut events = self.scenario.events.iter();
+        events.any(|(at, event)| *at <= self.now && *event == Event::Retire { job })
+    }
+
+    fn note_outage(&mut self, length: i64) {
+        self.log.outages.push(self.now..self.now + length);
+        self.plan(self.now + length, Happening::Repair);
+    }
+
+    fn switch_off(&mut self, which: Hosts, how: PowerOff, length: i64, loses_files: bool) {
+        let busy = self.log.runs.iter().find(|run| run.end == RunEnd::Running);
+        let hosts = match which {
+            Hosts::Busy => vec![busy.map_or(0, |run| run.host)],
+            Hosts::All => Vec::from_iter(0..self.hosts.len()),
+        };
+        for &host in &hosts {
+            self.log.downtimes.push(Downtime {
+                host,
+                life: self.now..self.now + length,
+                loses_files,
+            });
+        }
+        let affected = self
+            .processes
+            .values()
+            .filter(|it| hosts.contains(&it.host));
+        for id in Vec::from_iter(affected.map(|process| process.id)) {
+            match how {
+                PowerOff::Shutdown => self.deliver(id, vec![Report::Signal(Sig::Term)]),
+                PowerOff::Crash => self.kill(id),
+            }
+        }
+        for host in hosts.into_iter().filter(|_| loses_files) {
+            self.hosts[host].borrow_mut().files.clear();
+        }
+        self.plan(self.now + length, Happening::Repair);
+    }
+
+    pub(super) fn back_up(&mut self, restored_at: i64) {
+        let in_force = self
+            .log
+            .blocks
+            .iter()
+            .filter(|block| block.life.contains(&self.now));
+        let backup = Backup {
+            at: self.now,
+            tables: self.database().tables.clone(),
+            blocks: in_force.cloned().collect(),
+        };
+        self.backups.insert(restored_at, backup);
+    }
+
+    fn restore(&mut self, has_new_url: bool) {
+        let Some(backup) = self.backups.remove(&self.now) else {
+            return;
+        };
+        for id in Vec::from_iter(self.processes.keys().copied()) {
+            self.kill(id);
+        }
+        self.database().tables = backup.tables;
+        self.log.restores.push(backup.at..self.now);
+        (0..self.jobs.len()).for_each(|job| self.end_block(job));
+        for mut block in backup
+            .blocks
+            .into_iter()
+            .filter(|it| it.life.end > self.now)
+        {
+            block.life.start = self.now;
+            self.log.blocks.push(block);
+        }
+        for host in self.hosts.iter().filter(|_| has_new_url) {
+            host.borrow_mut().url = url(&format!("restored{}", self.log.restores.len()));
+        }
+        // The runbook says to repeat what was declared and retired since the backup.
+        self.update_database();
+        let forgotten = backup.at..self.now;
+        for (_, event) in self
+            .scenario
+            .events
+            .iter()
+            .filter(|(at, _)| forgotten.contains(at))
+        {
+            match event {
+                Event::Move { .. } | Event::NewZone { .. } => self.declare(),
+                Event::Retire { .. } => self.apply(event),
+                _ => {}
+            }
+        }
+    }
+
+    fn block(&mut self, job: Option<usize>, length: i64, is_announced: bool) {
+        let keys = job.map_or("--match '*'", |job| &self.jobs[job].key);
+        let limit = if is_announced {
+            format!("--for {}", length_word(length))
+        } else {
+            String::new()
+        };
+        if !self.command(job, &format!("dblock block {keys} {limit}")) {
+            return;
+        }
+        let end = if is_announced {
+            self.now + length
+        } else {
+            NEVER
+        };
+        for blocked in (0..self.jobs.len()).filter(|it| job.is_none_or(|job| job == *it)) {
+            let lasts_longer = |it: &Block| it.job == blocked && it.life.end > end;
+            let is_known = self.log.starts.iter().any(|start| start.job == blocked);
+            if job.is_none() && (!is_known || self.log.blocks.iter().any(lasts_longer)) {
+                continue;
+            }
+            self.end_block(blocked);
+            self.log.blocks.push(Block {
+                job: blocked,
+                life: self.now..end,
+                is_announced,
+            });
+            if is_announced {
+                self.plan(end, Happening::Repair);
+            } else {
+                self.plan(
+                    self.now + length,
+                    Happening::Event(Event::Unblock { job: blocked }),
+                );
+            }
+        }
+    }
+
+    fn unblock(&mut self, job: usize) {
+        if self.on_key(job, "unblock", "") {
+            self.end_block(job);
+        }
+    }
+
+    fn end_block(&mut self, job: usize) {
+        for block in self.log.blocks.iter_mut().filter(|block| block.job == job) {
+            block.life.end = block.life.end.min(self.now);
+        }
+    }
+
+    fn declare(&mut self) {
+        let jobs = self
+            .jobs
+            .iter()
+            .enumerate()
+            .filter(|(job, _)| !self.is_removed(*job));
+        let lines = String::from_iter(jobs.map(|(_, job)| Job::crontab_line(job) + "\n"));
+        let mut file = tempfile::NamedTempFile::new().expect("a file");
+        file.write_all(lines.as_bytes()).expect("a file");
+        self.command(
+            None,
+            &format!(
+                "dblock crontab --format user --declare '{}'",
+                file.path().display()
+            ),
+        );
+    }
+
+    /// Makes the calls of `dblock force-release`. The command itself would wait for the holder.
+    fn force_release(&mut self, job: usize) {
+        let Some(host) = self.host_of_people() else {
+            return;
+        };
+        self.enter(host, true);
+        let key = Key::from_store(self.jobs[job].key.clone());
+        let mut store = simulated::open(Limits::for_command(millis(MINUTE))).expect("a connection");
+        let mut free = || -> Result<(), StoreError> {
+            for row in store.holders(Some(&key))? {
+                let expiry = (row.state == State::Expired)
+                    .then(|| Entry::reported_by_others(&row, Ending::Expired, None));
+                match row.state {
+                    State::Blocked | State::Revoked => {}
+                    State::Held => drop(store.revoke(
+                        &row.grant,
+                        &Revocation {
+                            by: "ann@web-1".to_owned(),
+                            reason: None,
+                        },
+                    )?),
+                    _ => drop(store.release(&row.grant, End::Dropped, expiry.as_ref())?),
+                }
+            }
+            Ok(())
+        };
+        self.log.commands.push(Command {
+            at: self.now,
+            job: Some(job),
+            name: "force-release".to_owned(),
+            status: free().ok().map(|()| 0),
+            output: String::new(),
+        });
+    }
+}

@@ -1,0 +1,141 @@
+//! What a job does once dblock has started it.
+
+use super::process::Process;
+use super::{Happening, Player};
+use crate::job::outcome::{StartFault, Unstarted};
+use crate::job::supervisor::Event as Report;
+use crate::simulation::fleet::log::{NEVER, Run, RunEnd, Start, Starter};
+use crate::simulation::fleet::scenario::Event;
+use crate::simulation::fleet::scheduler::SECOND;
+use crate::system::processes::Ended;
+use crate::system::signals::Sig;
+
+enum Fate {
+    Exits { after: i64, status: u8 },
+    Hangs,
+    CannotBeExecuted,
+}
+
+impl Player<'_> {
+    pub(super) fn begin_job(&mut self, process: &mut Process) -> Report {
+        let start = &mut self.log.starts[process.id];
+        start.has_run = true;
+        let Start {
+            job, host, by, due, ..
+        } = *start;
+        let stated_due = process
+            .dblock
+            .due_time()
+            .filter(|_| !self.jobs[job].is_interval);
+        let mut run = Run {
+            job,
+            host,
+            by,
+            due: stated_due.unwrap_or(due),
+            life: self.now..NEVER,
+            end: RunEnd::Running,
+            is_recorded: false,
+        };
+        let fate = match process.length {
+            Some(after) => Fate::Exits { after, status: 0 },
+            None => self.fate_of(&run),
+        };
+        let mut report = Report::Started;
+        match fate {
+            Fate::Exits { after, status } => {
+                self.plan_job_end(process, self.now + after, Some(status))
+            }
+            Fate::Hangs => {}
+            Fate::CannotBeExecuted => {
+                run.end = RunEnd::NotExecuted;
+                run.life.end = self.now;
+                report = Report::NotStarted(StartFault {
+                    kind: Unstarted::NotFound,
+                    text: "cannot run the command: not found".to_owned(),
+                });
+            }
+        }
+        process.run = Some(self.log.runs.len());
+        self.log.runs.push(run);
+        report
+    }
+
+    fn fate_of(&mut self, run: &Run) -> Fate {
+        let job = &self.jobs[run.job];
+        let number = run.due / job.period;
+        let is_idle = job.is_mostly_idle && number % 3 != 0;
+        let mut after = if is_idle { SECOND } else { job.length };
+        let mut status = 0;
+        for (place, (at, event)) in self.scenario.events.iter().enumerate() {
+            if *at > self.now || event.job() != Some(run.job) {
+                continue;
+            }
+            let lasts = |length| self.now < at + length;
+            match *event {
+                Event::Fails { length, .. } if lasts(length) => status = 3,
+                Event::Flaps { length, .. } if lasts(length) && number % 2 == 0 => status = 3,
+                Event::CannotBeExecuted { length, .. } if lasts(length) && run.host == 0 => {
+                    return Fate::CannotBeExecuted;
+                }
+                Event::NextRunTakes { length, .. } if self.spent_events.insert(place) => {
+                    after = length
+                }
+                Event::NextRunHangs { .. } if self.spent_events.insert(place) => {
+                    return Fate::Hangs;
+                }
+                _ => {}
+            }
+        }
+        Fate::Exits { after, status }
+    }
+
+    fn plan_job_end(&mut self, process: &mut Process, at: i64, status: Option<u8>) {
+        process.job_end = Some((at, status));
+        self.plan(
+            at,
+            Happening::JobEnds {
+                process: process.id,
+            },
+        );
+    }
+
+    /// Sends SIGTERM to a job, which dies of it.
+    pub(super) fn stop_job(&mut self, process: &mut Process) {
+        let is_running = process
+            .run
+            .is_some_and(|run| self.log.runs[run].end == RunEnd::Running);
+        if is_running && process.job_end.is_none_or(|(_, status)| status.is_some()) {
+            self.plan_job_end(process, self.now + 100, None);
+        }
+    }
+
+    pub(super) fn end_job(&mut self, id: usize) {
+        let Some(process) = self.processes.get_mut(&id) else {
+            return;
+        };
+        let Some(((_, status), run)) = process
+            .job_end
+            .take_if(|(at, _)| *at == self.now)
+            .zip(process.run)
+        else {
+            return;
+        };
+        let run = &mut self.log.runs[run];
+        run.life.end = self.now;
+        let timeout = self.jobs[run.job]
+            .timeout
+            .filter(|_| run.by != Starter::OtherCommand);
+        run.end = match status {
+            Some(0) => RunEnd::Succeeded,
+            None if timeout.is_none_or(|limit| self.now - run.life.start < limit) => {
+                RunEnd::Interrupted
+            }
+            _ => RunEnd::Failed,
+        };
+        if run.end != RunEnd::Succeeded {
+            self.stir();
+        }
+        let ended = status.map_or(Ended::Signaled(Sig::Term.number()), Ended::Exited);
+        self.deliver(id, vec![Report::JobEnded(ended), Report::JobGone]);
+    }
+}

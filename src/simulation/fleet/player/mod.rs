@@ -1,0 +1,298 @@
+//! Plays a scenario in virtual time, with dblock's own commands on simulated hosts.
+//!
+//! | file | contents |
+//! |---|---|
+//! | this one | the queue of happenings, the hosts and the database |
+//! | `process.rs` | a `dblock run`, from its start to its exit |
+//! | `job.rs` | what a job does once it is started |
+//! | `events.rs` | the events of the scenario |
+//! | `monitoring.rs` | the lines of `alert` and `metrics`, and the person who reads the alerts |
+//! | `crontabs.rs` | the lines and the checks of a story about crontabs |
+
+mod crontabs;
+mod events;
+mod job;
+mod monitoring;
+mod process;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+pub(super) use self::crontabs::play_story;
+use self::events::Backup;
+use self::process::{Launch, Process};
+use super::cron;
+use super::log::{Command, Log, Starter};
+use super::scenario::{Event, Job, Scenario, Version, host_name, words, zone};
+use crate::commands::simulated::execute;
+use crate::lock::Now;
+use crate::store::simulated::{Connection, Database, route_to};
+use crate::system::simulated::{SimulatedHost, enter};
+
+enum Happening {
+    Cron {
+        host: usize,
+        job: usize,
+        due: i64,
+    },
+    Launch(Box<Launch>),
+    /// A timer of a process. It is void if the process has set another since.
+    Timer {
+        process: usize,
+    },
+    JobEnds {
+        process: usize,
+    },
+    Event(Event),
+    /// The store or the recipient may work again.
+    Repair,
+    Backup {
+        restored_at: i64,
+    },
+    GraceEnds {
+        job: usize,
+        due: i64,
+    },
+    Monitoring,
+}
+
+struct Player<'a> {
+    scenario: &'a Scenario,
+    now: i64,
+    /// By time, and then in the order of planning.
+    queue: BTreeMap<(i64, usize), Happening>,
+    planned: usize,
+    hosts: Vec<Rc<RefCell<SimulatedHost>>>,
+    /// The crontab as it is now.
+    jobs: Vec<Job>,
+    database: Arc<Mutex<Database>>,
+    /// By their places in [`Log::starts`].
+    processes: BTreeMap<usize, Process>,
+    backups: BTreeMap<i64, Backup>,
+    unreachable_until: i64,
+    read_only_until: i64,
+    /// The places of the events that have decided a run.
+    spent_events: BTreeSet<usize>,
+    planned_rounds: BTreeSet<i64>,
+    /// When something unusual last happened.
+    stirred_at: i64,
+    advice_followed: usize,
+    log: Log,
+}
+
+pub(super) fn play(scenario: &Scenario) -> Log {
+    // Pauses between retries come from this generator.
+    fastrand::seed(scenario.seed);
+    let mut player = Player::new(scenario);
+    player.plan_cron();
+    player.plan_events();
+    player.play_until(scenario.end);
+    std::mem::take(&mut player.log)
+}
+
+impl Drop for Player<'_> {
+    /// Gives the thread back to this machine, even after a panic.
+    fn drop(&mut self) {
+        enter(None);
+        route_to(None);
+    }
+}
+
+impl<'a> Player<'a> {
+    fn new(scenario: &'a Scenario) -> Self {
+        let host = |number| SimulatedHost {
+            name: host_name(number),
+            machine: format!("machine-{number}"),
+            now: scenario.begin,
+            clock_error: 0,
+            zone: zone(&scenario.zone),
+            cron_zones: Vec::new(),
+            url: url("db1"),
+            has_terminal: false,
+            files: BTreeMap::new(),
+            printed: Vec::new(),
+            delivered: None,
+        };
+        let database = Database {
+            has_history: scenario.has_history,
+            ..Database::default()
+        };
+        Self {
+            scenario,
+            now: scenario.begin,
+            queue: BTreeMap::new(),
+            planned: 0,
+            hosts: Vec::from_iter((0..scenario.hosts.len()).map(|it| Rc::new(host(it).into()))),
+            jobs: scenario.jobs.clone(),
+            database: Arc::new(database.into()),
+            processes: BTreeMap::new(),
+            backups: BTreeMap::new(),
+            unreachable_until: 0,
+            read_only_until: 0,
+            spent_events: BTreeSet::new(),
+            planned_rounds: BTreeSet::new(),
+            stirred_at: 0,
+            advice_followed: 0,
+            log: Log::default(),
+        }
+    }
+
+    fn plan(&mut self, at: i64, happening: Happening) {
+        self.planned += 1;
+        self.queue
+            .insert((at.max(self.now), self.planned), happening);
+    }
+
+    fn plan_cron(&mut self) {
+        for job in 0..self.jobs.len() {
+            let dues = cron::due_times(self.scenario, job);
+            for due in &dues {
+                self.plan_round(due.at);
+                self.plan(
+                    due.at + due.grace,
+                    Happening::GraceEnds { job, due: due.at },
+                );
+                // The later steps of a script follow the first.
+                let hosts = if self.scenario.is_script && job > 0 {
+                    0
+                } else {
+                    self.hosts.len()
+                };
+                for host in 0..hosts {
+                    if let Some(at) =
+                        cron::start_time(self.scenario, host, due.at + self.jobs[job].delay)
+                    {
+                        self.plan(
+                            at,
+                            Happening::Cron {
+                                host,
+                                job,
+                                due: due.at,
+                            },
+                        );
+                    }
+                }
+            }
+            self.log.dues.extend(dues);
+        }
+    }
+
+    fn play_until(&mut self, end: i64) {
+        while let Some(next) = self.queue.first_entry().filter(|next| next.key().0 <= end) {
+            let ((now, _), happening) = next.remove_entry();
+            self.now = now;
+            self.update_database();
+            match happening {
+                Happening::Cron { host, job, due } => self.start_line(host, job, due),
+                Happening::Launch(launch) => self.launch(*launch),
+                Happening::Timer { process } => self.wake(process),
+                Happening::JobEnds { process } => self.end_job(process),
+                Happening::Event(event) => self.apply(&event),
+                Happening::Repair => self.stir(),
+                Happening::Backup { restored_at } => self.back_up(restored_at),
+                Happening::GraceEnds { job, due } => self.look_if_unfinished(job, due),
+                Happening::Monitoring => self.monitor(),
+            }
+            let mut database = self.database.lock().expect("no panic");
+            if std::mem::take(&mut database.has_lost_reply) {
+                self.log.lost_replies.push(now);
+            }
+        }
+        self.now = end;
+        self.update_database();
+    }
+
+    fn database(&self) -> MutexGuard<'_, Database> {
+        self.database.lock().expect("no panic")
+    }
+
+    fn update_database(&self) {
+        let mut database = self.database();
+        database.tables.memory.now = Now {
+            clock: self.now,
+            day: self.now,
+        };
+        database.is_unreachable = self.now < self.unreachable_until;
+        database.is_read_only = self.now < self.read_only_until;
+    }
+
+    fn store_back_at(&self) -> i64 {
+        self.unreachable_until.max(self.read_only_until)
+    }
+
+    fn is_up(&self, host: usize) -> bool {
+        let mut downtimes = self.log.downtimes.iter();
+        !downtimes.any(|it| it.host == host && it.life.contains(&self.now))
+    }
+
+    /// People log in to the last host that is up. It has the newest version.
+    fn host_of_people(&self) -> Option<usize> {
+        let is_suitable =
+            |host: &usize| self.is_up(*host) && self.scenario.hosts[*host] != Version::V0_2_2;
+        (0..self.hosts.len()).rfind(is_suitable)
+    }
+
+    /// Makes all that follows happen on a host.
+    fn enter(&self, host: usize, has_terminal: bool) {
+        let mut simulated = self.hosts[host].borrow_mut();
+        simulated.now = self.now;
+        simulated.has_terminal = has_terminal;
+        enter(Some(self.hosts[host].clone()));
+        route_to(Some(Connection::new(
+            self.database.clone(),
+            unknown_slots(self.scenario.hosts[host]),
+        )));
+    }
+
+    fn take_printed(&self, host: usize) -> Vec<String> {
+        std::mem::take(&mut self.hosts[host].borrow_mut().printed)
+    }
+
+    /// Runs the command of a person, and returns whether it has succeeded.
+    fn command(&mut self, job: Option<usize>, line: &str) -> bool {
+        let Some(host) = self.host_of_people() else {
+            return false;
+        };
+        let words = words(line);
+        self.enter(host, true);
+        let status = execute(&words).status();
+        self.log.commands.push(Command {
+            at: self.now,
+            job,
+            name: words[1].clone(),
+            status,
+            output: self.take_printed(host).join("\n"),
+        });
+        self.wake_queues();
+        status == Some(0)
+    }
+
+    fn start_line(&mut self, host: usize, job: usize, due: i64) {
+        let words = self.jobs[job].words();
+        self.launch(Launch {
+            host,
+            job,
+            by: Starter::Cron,
+            due: Some(due),
+            words,
+            length: None,
+        });
+    }
+}
+
+/// No connection is ever made to this URL.
+fn url(server: &str) -> String {
+    format!("mysql://jobs@{server}.invalid/ops?ssl-mode=disabled")
+}
+
+/// Returns the records that came after a version. ARCHITECTURE.md lists them.
+fn unknown_slots(version: Version) -> Range<u16> {
+    match version {
+        Version::Current => 0..0,
+        Version::V0_2_3 => 59_000..59_995,
+        Version::V0_2_2 => 59_000..59_997,
+    }
+}

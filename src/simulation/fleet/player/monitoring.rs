@@ -1,0 +1,172 @@
+//! The lines of `dblock alert` and `dblock metrics`, and the person who reads the alerts.
+//!
+//! Cron starts them every five minutes. To save time, only those rounds are played that follow a due
+//! time, a run or an event, and then ever fewer.
+
+use serde::Deserialize;
+
+use super::process::Launch;
+use super::{Happening, Player};
+use crate::commands::simulated::execute;
+use crate::simulation::fleet::log::{Mail, Notification, Round, RunEnd, Sender, Starter};
+use crate::simulation::fleet::scenario::{AlertLine, Event, Version, words};
+use crate::simulation::fleet::scheduler::{HOUR, MINUTE, SECOND};
+
+const STEP: i64 = 5 * MINUTE;
+/// A job that fails on and off gets its recovery after twelve hours at most.
+const AFTERMATH: i64 = 13 * HOUR;
+/// A person gives up on advice that does not help.
+const ADVICE_MAX: usize = 4;
+
+#[derive(Deserialize)]
+struct Message {
+    changes: Vec<Notification>,
+}
+
+impl Player<'_> {
+    /// Plans the first round after a moment.
+    pub(super) fn plan_round(&mut self, after: i64) {
+        if self.scenario.alert == AlertLine::None && !self.scenario.has_metrics_line {
+            return;
+        }
+        let offset = match self.scenario.alert {
+            AlertLine::WithJobs => 1600,
+            AlertLine::AfterJobs | AlertLine::None => 40 * SECOND,
+        };
+        let at = (after - offset) / STEP * STEP + STEP + offset;
+        if at >= self.now && self.planned_rounds.insert(at) {
+            self.plan(at, Happening::Monitoring);
+        }
+    }
+
+    pub(super) fn stir(&mut self) {
+        self.stirred_at = self.now;
+        self.plan_round(self.now);
+    }
+
+    pub(super) fn look_if_unfinished(&mut self, job: usize, due: i64) {
+        let mut runs = self.log.runs.iter();
+        if !runs.any(|run| (run.job, run.due, run.end) == (job, due, RunEnd::Succeeded)) {
+            self.stir();
+        }
+    }
+
+    pub(super) fn monitor(&mut self) {
+        // A line retries for a minute, and its time cannot pass while that of the others stands still.
+        let back_at = self.store_back_at();
+        if (self.now + 1..self.now + 70 * SECOND).contains(&back_at) {
+            return self.plan(back_at + 2 * SECOND, Happening::Monitoring);
+        }
+        let count = self.hosts.len();
+        let first = fastrand::Rng::with_seed(self.scenario.seed ^ self.now as u64).usize(..count);
+        for host in (first..count).chain(0..first) {
+            if self.is_up(host) && self.scenario.alert != AlertLine::None {
+                self.alert(host);
+            }
+        }
+        if self.scenario.has_metrics_line && self.is_up(count - 1) {
+            self.run_line(
+                count - 1,
+                Sender::Metrics,
+                "dblock metrics --output /dev/null",
+            );
+        }
+        let running = self
+            .log
+            .runs
+            .iter()
+            .filter(|run| run.end == RunEnd::Running);
+        let unrest = running
+            .map(|run| run.life.start)
+            .fold(self.stirred_at, i64::max);
+        let is_busy = !self.processes.is_empty();
+        if is_busy || self.now - unrest < AFTERMATH {
+            self.plan_round(self.now + (2 * (self.now - unrest)).clamp(1, 4 * HOUR));
+        }
+    }
+
+    fn run_line(&mut self, host: usize, from: Sender, line: &str) {
+        self.enter(host, false);
+        execute(&words(line));
+        let text = self.take_printed(host).join("\n");
+        if !text.is_empty() {
+            self.log.mails.push(Mail {
+                at: self.now,
+                host,
+                from,
+                text,
+            });
+        }
+    }
+
+    fn alert(&mut self, host: usize) {
+        let at = self.now;
+        let does_recipient_work = !self
+            .log
+            .recipient_failures
+            .iter()
+            .any(|it| it.contains(&at));
+        self.hosts[host].borrow_mut().delivered = does_recipient_work.then(Vec::new);
+        self.run_line(host, Sender::Alert, "dblock alert --command /opt/notify.sh");
+        if does_recipient_work && at >= self.store_back_at() {
+            self.log.rounds.push(Round { at, host });
+        }
+        if self.scenario.hosts[host] == Version::V0_2_2 {
+            // That version remembers only whether the store is down.
+            let files = &mut self.hosts[host].borrow_mut().files;
+            files.retain(|_, text| text.parse::<i64>().is_ok());
+        }
+        let delivered = self.hosts[host].borrow_mut().delivered.take();
+        for json in delivered.unwrap_or_default() {
+            let message: Message = serde_json::from_str(&json).expect("a message");
+            for change in message.changes {
+                self.stir();
+                self.consider_advice(&change);
+                self.log
+                    .notifications
+                    .push(Notification { at, host, ..change });
+            }
+        }
+    }
+
+    /// Does the first thing that a notification advises, if it is a command.
+    fn consider_advice(&mut self, notification: &Notification) {
+        let job = self
+            .jobs
+            .iter()
+            .position(|job| Some(&job.key) == notification.key.as_ref());
+        let (Some(job), Some(advice), Some(host)) =
+            (job, &notification.next_step, self.host_of_people())
+        else {
+            return;
+        };
+        if !self.scenario.follows_advice || self.advice_followed == ADVICE_MAX {
+            return;
+        }
+        let happening = if let Some(rerun) = advice.strip_prefix("cd /srv && ") {
+            let command = rerun.split(" (").next().unwrap_or(rerun);
+            let by = if command.contains("--every") {
+                Starter::Advice
+            } else {
+                Starter::OtherCommand
+            };
+            let launch = Launch {
+                host,
+                job,
+                by,
+                due: None,
+                words: words(command),
+                length: None,
+            };
+            Happening::Launch(Box::new(launch))
+        } else if advice.contains("dblock resolve") {
+            Happening::Event(Event::Resolve { job })
+        } else if advice.contains("dblock force-release") {
+            Happening::Event(Event::ForceRelease { job })
+        } else {
+            return;
+        };
+        self.advice_followed += 1;
+        self.plan(self.now + 10 * MINUTE, happening);
+    }
+}

@@ -1,0 +1,259 @@
+//! A fleet and what happens to it, as plain data. Times and lengths are in milliseconds.
+
+use std::time::Duration;
+
+use jiff::tz::TimeZone;
+use serde::{Deserialize, Serialize};
+
+use crate::output::duration_word;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Scenario {
+    /// Decides which host is first, and by how much.
+    pub seed: u64,
+    pub begin: i64,
+    pub end: i64,
+    pub zone: String,
+    pub hosts: Vec<Version>,
+    /// Every host has the same lines.
+    pub jobs: Vec<Job>,
+    /// Whether the jobs are the steps of one script, each started when the one before has exited.
+    pub is_script: bool,
+    pub alert: AlertLine,
+    pub has_metrics_line: bool,
+    pub has_history: bool,
+    /// Whether a person does what a notification advises, ten minutes later.
+    pub follows_advice: bool,
+    /// In the order of time.
+    pub events: Vec<(i64, Event)>,
+}
+
+/// An earlier version is today's program without the records and files that came after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Version {
+    Current,
+    V0_2_3,
+    V0_2_2,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum AlertLine {
+    None,
+    /// It looks half a minute after each fifth minute, when a short job is over.
+    AfterJobs,
+    /// It looks in the seconds in which the jobs begin.
+    WithJobs,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Job {
+    pub key: String,
+    /// When cron starts it, and how far apart that is.
+    pub fields: String,
+    pub period: i64,
+    /// How long after each due time the scheduler starts it.
+    pub delay: i64,
+    /// Whether `--every` has the period in place of the fields.
+    pub is_interval: bool,
+    pub tries: Option<u16>,
+    pub at_most_once: bool,
+    pub wait: Option<i64>,
+    pub grace: Option<i64>,
+    pub timeout: Option<i64>,
+    pub prefers_first_hosts: bool,
+    pub length: i64,
+    /// Whether two runs in three find nothing to do, and take a second.
+    pub is_mostly_idle: bool,
+}
+
+/// Jobs and hosts are named by their places in the scenario.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Event {
+    Fails {
+        job: usize,
+        length: i64,
+    },
+    /// It fails at every other due time.
+    Flaps {
+        job: usize,
+        length: i64,
+    },
+    NextRunTakes {
+        job: usize,
+        length: i64,
+    },
+    NextRunHangs {
+        job: usize,
+    },
+    /// The command is missing on the first host.
+    CannotBeExecuted {
+        job: usize,
+        length: i64,
+    },
+
+    HostsOff {
+        which: Hosts,
+        how: PowerOff,
+        length: i64,
+        loses_files: bool,
+    },
+    /// From now on.
+    WrongClock {
+        host: usize,
+        by: i64,
+    },
+    /// All hosts get it, and a person declares the crontab.
+    NewZone {
+        zone: String,
+    },
+
+    StoreUnreachable {
+        length: i64,
+    },
+    StoreReadOnly {
+        length: i64,
+    },
+    LostReply {
+        after_writes: u32,
+    },
+    /// As in the runbook, the processes on the hosts are ended first.
+    Restore {
+        age: i64,
+        has_new_url: bool,
+    },
+    RecipientFails {
+        length: i64,
+    },
+
+    /// `None` stands for all jobs. Without `--for`, a person lifts the block after `length`.
+    Block {
+        job: Option<usize>,
+        length: i64,
+        is_announced: bool,
+    },
+    Unblock {
+        job: usize,
+    },
+    Resolve {
+        job: usize,
+    },
+    /// Its line is removed first.
+    Retire {
+        job: usize,
+    },
+    ForceRelease {
+        job: usize,
+    },
+    Gc,
+    /// The line gets other times on all hosts, and a person declares it.
+    Move {
+        job: usize,
+        fields: String,
+    },
+    Declare,
+    TryInTerminal {
+        job: usize,
+    },
+    /// A command without `--every` on the job's key.
+    OtherCommand {
+        job: usize,
+        length: i64,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Hosts {
+    /// The one that runs a job, or else the first.
+    Busy,
+    All,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum PowerOff {
+    Shutdown,
+    Crash,
+}
+
+impl Event {
+    pub(super) fn job(&self) -> Option<usize> {
+        match *self {
+            Self::Fails { job, .. }
+            | Self::Flaps { job, .. }
+            | Self::NextRunTakes { job, .. }
+            | Self::NextRunHangs { job }
+            | Self::CannotBeExecuted { job, .. }
+            | Self::Unblock { job }
+            | Self::Resolve { job }
+            | Self::Retire { job }
+            | Self::ForceRelease { job }
+            | Self::Move { job, .. }
+            | Self::TryInTerminal { job }
+            | Self::OtherCommand { job, .. } => Some(job),
+            Self::Block { job, .. } => job,
+            _ => None,
+        }
+    }
+}
+
+impl Job {
+    /// Returns its command in the crontab.
+    pub(super) fn words(&self) -> Vec<String> {
+        let every = if self.is_interval {
+            length_word(self.period)
+        } else {
+            self.fields.clone()
+        };
+        let mut words = words(&format!("dblock run --key {} --every '{every}'", self.key));
+        let options = [
+            ("--tries", self.tries.map(|tries| tries.to_string())),
+            ("--wait", self.wait.map(length_word)),
+            ("--grace", self.grace.map(length_word)),
+            ("--timeout", self.timeout.map(length_word)),
+            (
+                "--prefer",
+                self.prefers_first_hosts.then(|| "web-1,web-2".to_owned()),
+            ),
+        ];
+        for (option, value) in options {
+            words.extend(
+                value
+                    .into_iter()
+                    .flat_map(|value| [option.to_owned(), value]),
+            );
+        }
+        words.extend(self.at_most_once.then(|| "--at-most-once".to_owned()));
+        words.extend(["--".to_owned(), format!("/opt/{}.sh", self.key)]);
+        words
+    }
+
+    pub(super) fn crontab_line(&self) -> String {
+        let words = self.words();
+        let quoted = Vec::from_iter(words.iter().map(|word| crate::system::shell::quote(word)));
+        format!("{}  {}", self.fields, quoted.join(" "))
+    }
+}
+
+pub(super) fn host_name(host: usize) -> String {
+    format!("web-{}", host + 1)
+}
+
+pub(super) fn zone(name: &str) -> TimeZone {
+    TimeZone::get(name).expect("a zone")
+}
+
+pub(super) fn length_word(length: i64) -> String {
+    duration_word(Duration::from_millis(length.unsigned_abs()))
+}
+
+/// Splits a command as a shell does, if it has only spaces and single quotes.
+pub(super) fn words(line: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    for (number, part) in line.split('\'').enumerate() {
+        if number % 2 == 1 {
+            words.push(part.to_owned());
+        } else {
+            words.extend(part.split_whitespace().map(str::to_owned));
+        }
+    }
+    words
+}

@@ -1,0 +1,357 @@
+//! Draws a scenario from a seed, as in swarm testing: a healthy fleet, and a few features.
+//!
+//! Most seeds have two or three traits and two events, so that one fault does not hide another. The
+//! events gather around one due time, because features have to meet.
+
+use fastrand::Rng;
+
+use super::scenario::{AlertLine, Event, Hosts, Job, PowerOff, Scenario, Version};
+use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
+
+/// 22 March 2027, UTC. The clocks change in Berlin six days later.
+const MONDAY: i64 = 1_805_673_600 * SECOND;
+
+const KEYS: [&str; 6] = ["report", "dump", "sync", "cleanup", "digest", "audit"];
+
+type Feature = fn(&mut Draft);
+
+/// What a fleet may be like, each with its chance in percent. None of it is trouble.
+#[rustfmt::skip]
+const TRAITS: &[(u32, Feature)] = &[
+    (3, Draft::make_script),
+    (15, |it| it.job().is_interval = true),
+    (20, |it| it.job().tries = Some(it.pick(&[1, 1, 2]))),
+    (25, |it| it.job().at_most_once = true),
+    (25, |it| it.job().wait = Some(it.part_of_period(&[24, 12, 6]))),
+    (12, |it| it.job().grace = Some(it.period() * it.pick(&[1, 2, 8]) / 4)),
+    (8, |it| it.job().timeout = Some(it.job().length * 2 + it.part_of_period(&[12, 4]))),
+    (15, |it| it.job().prefers_first_hosts = true),
+    (12, |it| it.job().is_mostly_idle = true),
+    (12, Draft::start_late),
+    (6, Draft::add_job),
+    (10, |it| it.scenario.zone = "Europe/Berlin".to_owned()),
+    (4, |it| it.scenario.hosts[0] = Version::V0_2_3),
+    (16, |it| it.scenario.hosts[0] = Version::V0_2_2),
+    (15, |it| it.scenario.has_history = false),
+    (20, |it| it.scenario.follows_advice = true),
+    (10, |it| it.scenario.alert = AlertLine::WithJobs),
+    (18, |it| it.scenario.alert = AlertLine::None),
+    (15, |it| it.scenario.has_metrics_line = true),
+];
+
+/// What may happen to it, each with its weight in the draw.
+#[rustfmt::skip]
+const EVENTS: &[(u32, Feature)] = &[
+    // Jobs.
+    (3, |it| it.add_lasting(|length| Event::NextRunTakes { job: 0, length })),
+    (1, |it| it.add(Event::NextRunTakes { job: 0, length: 200 })),
+    (5, |it| it.add_lasting(|length| Event::Fails { job: 0, length })),
+    (1, |it| it.add(Event::Flaps { job: 0, length: it.period() * 6 })),
+    (2, |it| it.add(Event::NextRunHangs { job: 0 })),
+    (1, |it| it.add_lasting(|length| Event::CannotBeExecuted { job: 0, length })),
+    // Hosts.
+    (9, |it| it.switch_off(Hosts::Busy)),
+    (7, |it| it.switch_off(Hosts::All)),
+    (2, Draft::set_clock_wrong),
+    (2, Draft::change_zone),
+    // The store and the recipient.
+    (4, |it| it.add_lasting(|length| Event::StoreUnreachable { length })),
+    (2, |it| it.add_lasting(|length| Event::StoreReadOnly { length })),
+    (2, Draft::lose_reply),
+    (4, Draft::restore),
+    (3, |it| it.add_lasting(|length| Event::RecipientFails { length })),
+    // People.
+    (8, Draft::block),
+    (1, |it| it.add(Event::Unblock { job: 0 })),
+    (8, |it| it.add(Event::Resolve { job: 0 })),
+    (1, |it| it.add(Event::Retire { job: 0 })),
+    (2, |it| it.add(Event::ForceRelease { job: 0 })),
+    (1, |it| it.add(Event::Gc)),
+    (2, Draft::move_job),
+    (1, |it| it.add(Event::Declare)),
+    (2, |it| it.add(Event::TryInTerminal { job: 0 })),
+    (4, |it| it.add_lasting(|length| Event::OtherCommand { job: 0, length })),
+];
+
+struct Draft {
+    scenario: Scenario,
+    /// The due time around which things happen.
+    focus: i64,
+    random: std::cell::RefCell<Rng>,
+}
+
+pub(super) fn draw(seed: u64) -> Scenario {
+    let mut draft = Draft::healthy(seed);
+    for (chance, add) in TRAITS {
+        if draft.random.get_mut().u32(..100) < *chance {
+            add(&mut draft);
+        }
+    }
+    let total: u32 = EVENTS.iter().map(|(weight, _)| weight).sum();
+    for _ in 0..draft.pick(&[1, 1, 2, 2, 2, 2, 2, 3, 3, 4]) {
+        let mut ticket = draft.random.get_mut().u32(..total);
+        for (weight, feature) in EVENTS {
+            if ticket < *weight {
+                feature(&mut draft);
+                break;
+            }
+            ticket -= weight;
+        }
+    }
+    draft.finish()
+}
+
+impl Draft {
+    fn healthy(seed: u64) -> Self {
+        let mut random = Rng::with_seed(seed);
+        let (fields, period) = match random.u8(..10) {
+            0 => ("*/5 * * * *", 5 * MINUTE),
+            1 | 2 => ("0 * * * *", HOUR),
+            _ => ("0 4 * * *", DAY),
+        };
+        let job = Job {
+            key: KEYS[0].to_owned(),
+            fields: fields.to_owned(),
+            period,
+            length: [5 * SECOND, period / 100, period / 18][random.usize(..3)],
+            ..Job::default()
+        };
+        // Two due times come first, so that the store and the hosts know the job.
+        let focus = MONDAY + random.i64(4..8) * DAY + 4 * HOUR;
+        let scenario = Scenario {
+            seed,
+            begin: focus - period * 5 / 2,
+            end: focus,
+            zone: "UTC".to_owned(),
+            hosts: vec![
+                Version::Current;
+                [1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 5][random.usize(..16)]
+            ],
+            jobs: vec![job],
+            is_script: false,
+            alert: AlertLine::AfterJobs,
+            has_metrics_line: false,
+            has_history: true,
+            follows_advice: false,
+            events: Vec::new(),
+        };
+        Self {
+            scenario,
+            focus,
+            random: random.into(),
+        }
+    }
+
+    /// Drops the options that do not go together, and leaves time for the last event to show.
+    fn finish(mut self) -> Scenario {
+        let period = self.period();
+        let zone = super::scenario::zone(&self.scenario.zone);
+        let around = self.focus - period / 2..self.focus + period / 2;
+        let due = ticks(&self.job().fields, CronDialect::Vixie, &zone, around)[0];
+        let mut scenario = self.scenario;
+        let has_old_host = scenario.hosts.contains(&Version::V0_2_2);
+        for job in &mut scenario.jobs {
+            job.at_most_once &= !job.is_interval && !has_old_host;
+            job.tries = job.tries.filter(|_| !job.at_most_once);
+            job.wait = job.wait.filter(|_| !has_old_host);
+            job.prefers_first_hosts &= !has_old_host;
+        }
+        if scenario.is_script {
+            let first = scenario.jobs[0].clone();
+            scenario.jobs = Vec::from_iter(KEYS.map(|key| Job {
+                key: key.to_owned(),
+                length: 2 * SECOND,
+                ..first.clone()
+            }));
+            scenario
+                .events
+                .retain(|(_, event)| !matches!(event, Event::Move { .. }));
+        }
+        for (at, _) in &mut scenario.events {
+            *at += due - self.focus;
+        }
+        scenario.events.sort_by_key(|(at, _)| *at);
+        scenario.end += 2 * period + (3 * period).min(4 * HOUR);
+        scenario
+    }
+
+    fn pick<T: Copy>(&self, options: &[T]) -> T {
+        options[self.random.borrow_mut().usize(..options.len())]
+    }
+
+    /// Returns the job to which things happen.
+    fn job(&mut self) -> &mut Job {
+        &mut self.scenario.jobs[0]
+    }
+
+    fn period(&self) -> i64 {
+        self.scenario.jobs[0].period
+    }
+
+    fn part_of_period(&self, divisors: &[i64]) -> i64 {
+        self.period() / self.pick(divisors) / SECOND * SECOND
+    }
+
+    /// Returns a moment before, during or after the run at the focus, or the run after it.
+    fn moment(&self) -> i64 {
+        // One thing often leads to another.
+        if let Some((previous, _)) = self.scenario.events.last()
+            && self.pick(&[false, false, true])
+        {
+            return previous + 300;
+        }
+        let (period, run) = (self.period(), self.scenario.jobs[0].length);
+        let during_run = self.scenario.jobs[0].delay + 2 * SECOND + run / 2;
+        let offset = self.pick(&[
+            -period / 3,
+            -period / 20,
+            during_run,
+            during_run,
+            during_run,
+            during_run,
+            run + period / 50,
+            period / 10,
+            period * 3 / 10,
+            period * 7 / 10,
+            period + 2 * SECOND,
+            period + period / 100,
+        ]);
+        self.focus + offset + self.random.borrow_mut().i64(0..10) * 100
+    }
+
+    fn length(&self) -> i64 {
+        let period = self.period();
+        let lengths = [
+            15 * SECOND,
+            period / 10,
+            period * 3 / 10,
+            period * 7 / 10,
+            period * 5 / 4,
+            period * 7 / 3,
+        ];
+        self.pick(&lengths)
+    }
+
+    fn add_until(&mut self, length: i64, event: Event) {
+        let at = self.moment();
+        self.scenario.end = self.scenario.end.max(at + length);
+        self.scenario.events.push((at, event));
+    }
+
+    fn add(&mut self, event: Event) {
+        let length = if let Event::Flaps { length, .. } = event {
+            length
+        } else {
+            0
+        };
+        self.add_until(length, event);
+    }
+
+    fn add_lasting(&mut self, event: impl FnOnce(i64) -> Event) {
+        let length = self.length();
+        self.add_until(length, event(length));
+    }
+
+    /// The steps of a script matter if they take up much of the grace, so it is a frequent one.
+    fn make_script(&mut self) {
+        self.scenario.is_script = true;
+        self.scenario.begin = self.focus - 12 * MINUTE;
+        self.scenario.hosts = vec![Version::Current; self.pick(&[2, 3])];
+        self.job().fields = "*/5 * * * *".to_owned();
+        self.job().period = 5 * MINUTE;
+        self.job().length = 2 * SECOND;
+        self.job().prefers_first_hosts = self.pick(&[false, true]);
+    }
+
+    /// As in cron.daily: the scheduler is always late, and `--grace` says so.
+    fn start_late(&mut self) {
+        if !self.job().is_interval && !self.scenario.is_script {
+            self.job().delay = self.part_of_period(&[20]);
+            self.job().grace = Some(self.part_of_period(&[3, 1]));
+            self.job().wait = None;
+        }
+    }
+
+    fn add_job(&mut self) {
+        let job = Job {
+            key: KEYS[1].to_owned(),
+            fields: "0 5 * * *".to_owned(),
+            period: DAY,
+            length: MINUTE,
+            ..Job::default()
+        };
+        self.scenario.jobs.truncate(1);
+        self.scenario.jobs.push(job);
+    }
+
+    fn switch_off(&mut self, which: Hosts) {
+        let how = self.pick(&[PowerOff::Shutdown, PowerOff::Crash]);
+        let loses_files = self.pick(&[false, false, false, true]);
+        self.add_lasting(|length| Event::HostsOff {
+            which,
+            how,
+            length,
+            loses_files,
+        });
+    }
+
+    fn set_clock_wrong(&mut self) {
+        let by = self.part_of_period(&[50, 10, 3, 1]) * self.pick(&[1, -1]);
+        let host = self.scenario.hosts.len() - 1;
+        self.scenario
+            .events
+            .retain(|(_, event)| !matches!(event, Event::WrongClock { .. }));
+        self.add(Event::WrongClock { host, by });
+    }
+
+    /// The manual says to change all hosts between two runs.
+    fn add_between_runs(&mut self, event: Event) {
+        let at = self.focus + self.period() * self.pick(&[-3, 4, 7]) / 10;
+        self.scenario.end = self.scenario.end.max(at + self.period());
+        self.scenario.events.push((at, event));
+    }
+
+    fn change_zone(&mut self) {
+        let zone = self
+            .pick(&["America/New_York", "Europe/Helsinki"])
+            .to_owned();
+        self.add_between_runs(Event::NewZone { zone });
+    }
+
+    fn move_job(&mut self) {
+        let fields = match self.period() {
+            DAY => self.pick(&["0 2 * * *", "0 7 * * *"]),
+            HOUR => "20 * * * *",
+            _ => "2-59/5 * * * *",
+        };
+        if !self.job().is_interval {
+            self.add_between_runs(Event::Move {
+                job: 0,
+                fields: fields.to_owned(),
+            });
+        }
+    }
+
+    fn lose_reply(&mut self) {
+        let after_writes = self.random.get_mut().u32(..12);
+        self.add(Event::LostReply { after_writes });
+    }
+
+    fn restore(&mut self) {
+        let age = self.period() * self.pick(&[2, 5, 13]) / 10;
+        self.add(Event::Restore {
+            age,
+            has_new_url: self.pick(&[false, true]),
+        });
+    }
+
+    fn block(&mut self) {
+        let job = self.pick(&[Some(0), Some(0), None]);
+        let is_announced = self.pick(&[true, true, true, false]);
+        self.add_lasting(|length| Event::Block {
+            job,
+            length,
+            is_announced,
+        });
+    }
+}

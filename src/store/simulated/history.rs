@@ -1,0 +1,148 @@
+//! The history of the simulated database.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use super::Connection;
+use crate::lock::{Ends, Entry, Grant, HOUR, Key, Query, Skip, Skips, millis};
+use crate::store::parts::History;
+use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct HistoryTables {
+    /// Sorted by their ends.
+    entries: Vec<Entry>,
+    contexts: HashMap<Grant, RunContext>,
+    skips: Vec<Skips>,
+}
+
+impl HistoryTables {
+    /// The holder's report replaces those of others, but not vice versa.
+    pub(super) fn record(&mut self, entry: &Entry, now: i64) {
+        if let Some(place) = self
+            .entries
+            .iter()
+            .rposition(|old| old.grant == entry.grant)
+        {
+            if entry.reported_by_others {
+                return;
+            }
+            self.entries.remove(place);
+        }
+        let mut entry = entry.clone();
+        entry
+            .acquired_at
+            .get_or_insert(now - entry.held.as_millis() as i64);
+        entry.ended_at.get_or_insert(now);
+        let place = self
+            .entries
+            .partition_point(|old| old.ended_at <= entry.ended_at);
+        self.entries.insert(place, entry);
+    }
+}
+
+impl History for Connection {
+    fn record(&mut self, entry: &Entry) -> Result<()> {
+        self.write_tables(|tables| {
+            tables.record(entry);
+            Ok(())
+        })
+    }
+
+    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
+        let tables = &self.reach()?.tables;
+        let age = |entry: &Entry| millis(tables.memory.now.day - entry.ended_at.unwrap_or(0));
+        let newest_first = tables.history.entries.iter().rev();
+        let found = newest_first.filter(|entry| query.asks_for(entry, age(entry)));
+        let mut entries = Vec::from_iter(found.take(query.limit as usize).cloned());
+        entries.reverse();
+        Ok(entries)
+    }
+
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        let mut entries = self.history(query)?;
+        entries.retain(|entry| (Some(span.from)..=Some(span.to)).contains(&entry.ended_at));
+        Ok(HistoryPage {
+            entries,
+            rest: None,
+        })
+    }
+
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
+        let mut found = HashMap::new();
+        for key in keys {
+            let mut last = |ends| {
+                self.history(&Query {
+                    limit: per_key,
+                    ..Query::last(key, ends)
+                })
+            };
+            let (entries, successes) = (last(Ends::All)?, last(Ends::Succeeded)?);
+            if !entries.is_empty() {
+                found.insert(key.clone(), Recent { entries, successes });
+            }
+        }
+        Ok(found)
+    }
+
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
+        let entries = &self.reach()?.tables.history.entries;
+        let keys = BTreeSet::from_iter(entries.iter().map(|entry| &entry.grant.key));
+        let rest = keys.into_iter().filter(|key| Some(*key) > after);
+        Ok(rest.take(limit as usize).cloned().collect())
+    }
+
+    fn keep_output(&mut self, _: &Grant, _: &str) -> Result<()> {
+        Ok(())
+    }
+
+    fn outputs(&mut self, _: &[Grant]) -> Result<HashMap<Grant, String>> {
+        Ok(HashMap::new())
+    }
+
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        self.write_tables(|tables| {
+            tables
+                .history
+                .contexts
+                .insert(grant.clone(), context.clone());
+            Ok(())
+        })
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        let contexts = &self.reach()?.tables.history.contexts;
+        let with_context = |grant: &Grant| Some((grant.clone(), contexts.get(grant)?.clone()));
+        Ok(grants.iter().filter_map(with_context).collect())
+    }
+
+    fn set_retention(&mut self, _: Retention) {}
+
+    fn enable_trimming(&mut self) -> Result<()> {
+        Ok(())
+    }
+
+    fn skip(&mut self, skip: &Skip) -> Result<()> {
+        self.write_tables(|tables| {
+            let (now, counters) = (tables.memory.now.day, &mut tables.history.skips);
+            let hour = now - now % HOUR;
+            let is_own = |it: &Skips| (it.hour, it.cause, &it.key) == (hour, skip.cause, &skip.key);
+            let counter = match counters.iter().rposition(is_own) {
+                Some(place) => counters.remove(place),
+                None => Skips::none(skip, hour),
+            };
+            counters.push(counter.counted(skip, now));
+            Ok(())
+        })
+    }
+
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        let tables = &self.reach()?.tables;
+        let is_recent = |it: &&Skips| {
+            since.is_none_or(|since| millis(tables.memory.now.day - it.last_at) <= since)
+        };
+        let recent = tables.history.skips.iter().rev().take_while(is_recent);
+        let found = recent.filter(|it| keys.contains(&it.key));
+        Ok(found.take(limit as usize).cloned().collect())
+    }
+}

@@ -1,0 +1,347 @@
+//! The database of the fleet simulation: the store in memory, with a history, a queue that wakes
+//! its waiters, and faults. It exists only in tests.
+
+mod history;
+
+use std::cell::RefCell;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use self::history::HistoryTables;
+use super::memory::{Memory, MemoryStore};
+use super::parts::{Admin, Amendment, Backend, History, Link, Locks, Records, Waiters};
+use super::{
+    Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
+    Result, Revive, RunContext, Store, StoreError, Swept, Turn, Waited,
+};
+use crate::lock::rules::Rows;
+use crate::lock::{
+    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, State, Ttl,
+    Waiter,
+};
+use crate::records::Mark;
+use crate::schedule::ScheduleState;
+
+/// All that a backup has.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tables {
+    pub memory: Memory,
+    history: HistoryTables,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Database {
+    pub tables: Tables,
+    pub has_history: bool,
+    pub is_unreachable: bool,
+    pub is_read_only: bool,
+    /// How many more writes are answered before one takes effect without an answer.
+    pub writes_until_lost_reply: Option<u32>,
+    pub has_lost_reply: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Connection {
+    database: Arc<Mutex<Database>>,
+    /// The records that the client's version neither reads nor writes.
+    unknown_slots: Range<u16>,
+    writes_history: bool,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Connection>> = const { RefCell::new(None) };
+}
+
+/// Makes every URL on this thread lead to a connection, or with `None` to its server again.
+pub(crate) fn route_to(connection: Option<Connection>) {
+    CURRENT.set(connection);
+}
+
+/// Returns `None` outside a simulation.
+pub(crate) fn open(limits: Limits) -> Option<Box<dyn Store>> {
+    let mut connection = CURRENT.with_borrow(Clone::clone)?;
+    connection.writes_history = limits.history;
+    Some(Box::new(connection))
+}
+
+type InMemory<'a> = MemoryStore<&'a mut Memory>;
+
+impl Connection {
+    pub(crate) fn new(database: Arc<Mutex<Database>>, unknown_slots: Range<u16>) -> Self {
+        Self {
+            database,
+            unknown_slots,
+            writes_history: true,
+        }
+    }
+
+    fn reach(&self) -> Result<MutexGuard<'_, Database>> {
+        let database = self.database.lock().expect("no panic");
+        if database.is_unreachable {
+            return Err(StoreError::Unreachable("cannot connect".to_owned()));
+        }
+        Ok(database)
+    }
+
+    fn read<T>(&self, call: impl FnOnce(&mut InMemory<'_>) -> Result<T>) -> Result<T> {
+        call(&mut MemoryStore(&mut self.reach()?.tables.memory))
+    }
+
+    fn write_tables<T>(&self, call: impl FnOnce(&mut Tables) -> Result<T>) -> Result<T> {
+        let mut database = self.reach()?;
+        if database.is_read_only {
+            return Err(StoreError::ReadOnly("the server is read-only".to_owned()));
+        }
+        let answer = call(&mut database.tables);
+        let writes_left = database.writes_until_lost_reply;
+        database.writes_until_lost_reply = writes_left.and_then(|count| count.checked_sub(1));
+        if writes_left == Some(0) {
+            database.has_lost_reply = true;
+            return Err(StoreError::Unavailable("the connection broke".to_owned()));
+        }
+        answer
+    }
+
+    fn write<T>(&self, call: impl FnOnce(&mut InMemory<'_>) -> Result<T>) -> Result<T> {
+        self.write_tables(|tables| call(&mut MemoryStore(&mut tables.memory)))
+    }
+
+    /// Takes the records that this version does not know out of a key's rows.
+    fn hide(&self, rows: &mut Rows) -> Rows {
+        let is_unknown = |slot: &u16| self.unknown_slots.contains(slot);
+        let hidden = Vec::from_iter(rows.keys().copied().filter(is_unknown));
+        Rows::from_iter(hidden.iter().filter_map(|slot| rows.remove_entry(slot)))
+    }
+
+    /// Runs a call on a key's rows as this version sees them.
+    fn without_unknown<T>(
+        &self,
+        key: &Key,
+        rows: &mut Rows,
+        call: impl FnOnce(&mut Rows) -> T,
+    ) -> T {
+        // The pages of a ledger have the same numbers as the records of a job.
+        if crate::records::Ledger::is_key(key) {
+            return call(rows);
+        }
+        let hidden = self.hide(rows);
+        let answer = call(rows);
+        self.hide(rows);
+        rows.extend(hidden);
+        answer
+    }
+}
+
+impl Tables {
+    fn expired(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        let mut rows = Locks::holders(&mut MemoryStore(&mut self.memory), key)?;
+        rows.retain(|row| row.state == State::Expired);
+        Ok(rows)
+    }
+
+    fn record(&mut self, entry: &Entry) {
+        self.history.record(entry, self.memory.now.day);
+    }
+}
+
+impl Backend for Connection {
+    fn as_history(&mut self) -> Option<&mut dyn History> {
+        let has_history = self.database.lock().expect("no panic").has_history;
+        has_history.then_some(self)
+    }
+}
+
+impl Locks for Connection {
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
+        self.write_tables(|tables| {
+            let expired = tables.expired(Some(&request.key))?;
+            let answer = Locks::acquire(&mut MemoryStore(&mut tables.memory), request)?;
+            if self.writes_history
+                && matches!(answer, Acquired::Granted(_) | Acquired::Contested(..))
+            {
+                for row in expired
+                    .iter()
+                    .filter(|row| !request.former.contains(&row.grant.owner))
+                {
+                    tables.record(&Entry::reported_by_others(row, Ending::Expired, None));
+                }
+            }
+            Ok(answer)
+        })
+    }
+
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        self.write(|store| Locks::renew(store, grant, ttl, revive))
+    }
+
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
+        self.write_tables(|tables| {
+            if let Some(entry) = entry.filter(|_| self.writes_history) {
+                tables.record(entry);
+            }
+            let now = tables.memory.now;
+            let rows = tables.memory.keys.entry(grant.key.clone()).or_default();
+            let release = |rows: &mut Rows| crate::schedule::release(rows, grant, end, entry, now);
+            Ok(self.without_unknown(&grant.key, rows, release))
+        })
+    }
+
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        self.write(|store| Locks::revoke(store, grant, revocation))
+    }
+
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
+        self.write(|store| Locks::forget(store, key, owners))
+    }
+
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        self.read(|store| Locks::holders(store, key))
+    }
+
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        self.read(|store| Locks::page(store, after, limit))
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        self.write(|store| Locks::block(store, key, length, claimant))
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        self.write(|store| Locks::unblock(store, key))
+    }
+}
+
+impl Waiters for Connection {
+    /// Returns at once. The caller holds the answer back until the key changes or `limit` has passed.
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        let waited = self.read(|store| Waiters::wait(store, waiter, limit))?;
+        Ok(Waited {
+            turn: Turn::Look,
+            ..waited
+        })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.read(|store| Waiters::waiters(store, key))
+    }
+}
+
+impl Records for Connection {
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        let memory = &self.reach()?.tables.memory;
+        let keys = memory
+            .keys
+            .iter()
+            .filter(|(own, _)| key.is_none_or(|key| key == *own));
+        let rows = keys.flat_map(|(_, rows)| rows.values());
+        let known = rows.filter(|row| !self.unknown_slots.contains(&row.grant.slot));
+        Ok(ScheduleState::all(
+            known.map(|row| (row.clone(), memory.now)),
+        ))
+    }
+
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
+        self.read(|store| Records::marks(store, key))
+    }
+
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        _: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        let (before, now) = {
+            let memory = &self.reach()?.tables.memory;
+            (
+                memory.keys.get(key).cloned().unwrap_or_default(),
+                memory.now,
+            )
+        };
+        let mut rows = before.clone();
+        let answer = self.without_unknown(key, &mut rows, |rows| rule(rows, now));
+        // A rule that changes nothing is only a read.
+        if rows != before {
+            self.write_tables(|tables| Ok(tables.memory.keys.insert(key.clone(), rows)))?;
+        }
+        Ok(vec![answer])
+    }
+
+    fn release_with_records(
+        &mut self,
+        _: &Entry,
+        _: End,
+        _: Option<&RunContext>,
+        _: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Ok(false)
+    }
+
+    fn pause_until_next_poll(&mut self) {}
+
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        self.write(|store| Records::retire(store, key))
+    }
+}
+
+impl Admin for Connection {
+    /// No story is long enough for its history to grow old.
+    fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
+        self.write_tables(|tables| {
+            let expired = tables.expired(None)?;
+            for row in &expired {
+                tables.record(&Entry::reported_by_others(row, Ending::Expired, None));
+                let rows = tables.memory.keys.entry(row.grant.key.clone()).or_default();
+                rows.remove(&row.grant.slot);
+            }
+            Ok(Swept {
+                expired,
+                ..Swept::default()
+            })
+        })
+    }
+
+    fn init(&mut self) -> Result<Initialized> {
+        Ok(Initialized::Unchanged)
+    }
+
+    fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
+        Ok(None)
+    }
+
+    fn examine(&mut self) -> Result<Vec<Finding>> {
+        Ok(Vec::new())
+    }
+
+    fn time(&mut self) -> Result<Option<i64>> {
+        Ok(Some(self.reach()?.tables.memory.now.day))
+    }
+
+    fn cluster_id(&mut self) -> Result<Option<String>> {
+        Ok(None)
+    }
+
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+}
+
+impl Link for Connection {
+    fn prepare(&mut self) {}
+
+    fn rest(&mut self) {}
+
+    fn forget_refusals(&mut self) {}
+
+    fn take_connected(&mut self) -> Option<Connected> {
+        None
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        false
+    }
+
+    fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        None
+    }
+}

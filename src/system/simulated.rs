@@ -1,0 +1,55 @@
+//! The host that a simulated process sees in place of this machine. It exists only in tests.
+//!
+//! The few functions that read a clock, a variable or a state file, or that print, ask [`with_host`]
+//! first. So the fleet simulation can run whole commands.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use jiff::tz::TimeZone;
+
+pub(crate) struct SimulatedHost {
+    pub name: String,
+    /// What tells it from a clone with the same name.
+    pub machine: String,
+    /// The true time, and how far the time of day is ahead of it, in milliseconds.
+    pub now: i64,
+    pub clock_error: i64,
+    pub zone: TimeZone,
+    /// The zones that its scheduler may use, if that is not only its own.
+    pub cron_zones: Vec<TimeZone>,
+    /// The URL in its configuration file. It has no variables.
+    pub url: String,
+    pub has_terminal: bool,
+    pub files: BTreeMap<PathBuf, String>,
+    /// What has gone to standard output and standard error.
+    pub printed: Vec<String>,
+    /// The JSON of each message that a recipient's command has accepted. `None` while it fails.
+    pub delivered: Option<Vec<String>>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Rc<RefCell<SimulatedHost>>>> = const { RefCell::new(None) };
+}
+
+/// Makes this thread a process on a host, or with `None` on this machine again.
+pub(crate) fn enter(host: Option<Rc<RefCell<SimulatedHost>>>) {
+    CURRENT.set(host);
+}
+
+/// Returns `None` outside a simulation.
+pub(crate) fn with_host<T>(action: impl FnOnce(&mut SimulatedHost) -> T) -> Option<T> {
+    CURRENT.with_borrow(|host| Some(action(&mut host.as_ref()?.borrow_mut())))
+}
+
+/// Returns from the calling function with an answer of the simulated host, if there is one.
+macro_rules! answer {
+    ($action:expr) => {
+        if let Some(answer) = $crate::system::simulated::with_host($action) {
+            return answer;
+        }
+    };
+}
+pub(crate) use answer;
