@@ -47,15 +47,15 @@ pub(super) struct Causes<'a> {
 }
 
 impl HostMemory {
-    /// Returns the memory to go on with, if this one does not know the store, and one of the `others` that
-    /// the line has left for other addresses does.
+    /// Returns the memory to go on with, if this one has never seen a job, and one of the `others` that
+    /// the line has left for other addresses knows the store. So a copy that is refreshed from
+    /// production keeps its own.
     pub(crate) fn predecessor<T>(
         &self,
         overview: &Overview,
         others: impl FnOnce() -> Vec<(T, Self)>,
     ) -> Option<(T, Self)> {
-        let predates_lineage = self.lineage.is_empty() && !self.successes.is_empty();
-        if predates_lineage || self.lineage.includes(overview) {
+        if !self.lineage.is_empty() || !self.successes.is_empty() {
             return None;
         }
         let others = others().into_iter();
@@ -164,5 +164,8 @@ mod tests {
         assert!(goes_on(&HostMemory::default(), &backup));
         assert!(!goes_on(&HostMemory::default(), &unrelated));
         assert!(!goes_on(&old, &backup));
+        let mut of_staging = HostMemory::default();
+        of_staging.observe(&unrelated, &BTreeMap::new(), None, StoreTime::EPOCH);
+        assert!(!goes_on(&of_staging, &backup));
     }
 }

@@ -86,7 +86,7 @@ pub(crate) struct Maintenance {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HangReport {
-    /// The token of that run.
+    /// The token of that run, or 0 if it was not a run of the job.
     pub token: u64,
     /// The id of the start.
     pub reporter: i64,

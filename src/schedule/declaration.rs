@@ -13,6 +13,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::ScheduleRow;
 use crate::records::journal::Declaration;
+use crate::system::moment::StoreTime;
 
 /// A crontab on one host.
 pub(crate) struct Declarer {
@@ -70,27 +71,41 @@ impl DeclaredJob {
         (!texts.is_empty()).then(|| crc32fast::hash(String::from_iter(texts).as_bytes()))
     }
 
-    /// Returns the times to store, unless the job has them already.
-    fn times_that_replace(&self, job: &ScheduledJob) -> Option<Every> {
+    /// Returns the times to store and the moment from which they count, unless the job has them already.
+    fn times_that_replace(&self, job: &ScheduledJob) -> Option<(Every, StoreTime)> {
         match (&job.calendar, &self.every) {
             (Some(stored), Every::Calendar(own)) if stored.fields() == own.fields() => {
-                self.zone_that_replaces(stored, job).map(Every::Calendar)
+                let from = before_open_due_time(job);
+                let calendar = self.zone_that_replaces(stored, job, from)?;
+                Some((Every::Calendar(calendar), from))
             }
             (None, Every::Interval(length)) if job.interval() == *length => None,
-            _ => Some(self.every.clone()),
+            _ => Some((self.every.clone(), job.now)),
         }
     }
 
     /// The zone that the starts have shown is better than a guess, as long as it is one of the crontab's, and
     /// these have not changed. Otherwise the zone counts that is due last, which raises no false alarm.
-    fn zone_that_replaces(&self, stored: &Calendar, job: &ScheduledJob) -> Option<Calendar> {
-        let next = |calendar: &Calendar| calendar.next(job.now);
+    fn zone_that_replaces(
+        &self,
+        stored: &Calendar,
+        job: &ScheduledJob,
+        from: StoreTime,
+    ) -> Option<Calendar> {
+        let next = |calendar: &Calendar| calendar.next(from);
         let earlier_zones = job.records.declaration().and_then(|it| it.zones);
         let still_holds = self.calendars().any(|it| next(it) == next(stored))
             && earlier_zones.is_none_or(|zones| Some(zones) == self.zones_checksum());
         let due_last = self.calendars().max_by_key(|it| next(it))?;
         (!still_holds && next(due_last) != next(stored)).then(|| due_last.clone())
     }
+}
+
+/// Returns the moment after which the due time that has no success yet comes next, in any zone. A new
+/// zone moves that run, perhaps into the past, but must not make dblock forget it.
+fn before_open_due_time(job: &ScheduledJob) -> StoreTime {
+    let open = job.due_at();
+    (open - job.period(open) / 2).max(job.since()).min(job.now)
 }
 
 /// Expects a job from its next due time on.
@@ -113,12 +128,13 @@ pub(crate) fn declare(
     let new_times = if is_known {
         job.times_that_replace(&stored.job)
     } else {
-        Some(job.every.clone())
+        Some((job.every.clone(), now.store_time()))
     };
-    if let Some(due) = new_times.map(due_by) {
-        // The new times begin now, but a job that is overdue stays so.
+    if let Some((every, from)) = new_times {
+        let due = due_by(every);
+        // A job that is overdue stays so.
         if !(is_known && stored.job.is_overdue()) {
-            declaration.since = Some(now.store_time());
+            declaration.since = Some(from);
         }
         row.set_times(due.period(), due.cron_expression());
         row.write(rows);
@@ -203,6 +219,18 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "web-1", IN_INDIA, 110);
         assert_eq!(key.state(110).job.due_at(), at(150));
+    }
+
+    #[test]
+    fn declaring_zones_in_turn_does_not_put_off_the_open_due_time() {
+        const IN_CHATHAM: &str = "CRON_TZ=Pacific/Chatham 0 * * * *";
+        let mut key = TestKey::with_successes(&[60]);
+        for minute in [115, 125, 130] {
+            declare_on(&mut key, "web-1", IN_CHATHAM, minute);
+            assert_eq!(key.state(minute).job.due_at(), at(135));
+            declare_on(&mut key, "web-1", HOURLY, minute);
+            assert_eq!(key.state(minute).job.due_at(), at(120));
+        }
     }
 
     #[test]

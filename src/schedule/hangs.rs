@@ -7,13 +7,18 @@ use super::state::ScheduleState;
 use crate::lock::{Holder, Token};
 use crate::records::coverage::HangReport;
 
+/// Stands for the token of any command other than the job. One that recurs is a lasting cause too.
+const OTHER_COMMAND: Token = Token(0);
+
 impl ScheduleState {
     /// Forgets the report of a run that has finished, or that another has followed.
     pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
         let interrupted = self.job.interrupted_run(holders).map(|run| run.token.0);
         let is_current = |report: &HangReport| {
             let mut leases = holders.iter().filter(|row| row.state.is_live());
-            interrupted == Some(report.token) || leases.any(|row| row.grant.token.0 == report.token)
+            report.token == OTHER_COMMAND.0
+                || interrupted == Some(report.token)
+                || leases.any(|row| row.grant.token.0 == report.token)
         };
         self.coverage.hang = self.coverage.hang.filter(is_current);
     }
@@ -21,7 +26,15 @@ impl ScheduleState {
     /// Returns whether another start has lately reported the run that makes this one give up. If none
     /// has, this one is recorded as doing so.
     pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        renewing_run(holders).is_some_and(|run| !self.reports(run.grant.token, due))
+        renewing_run(holders).is_some_and(|run| {
+            let is_of_job = self.job.is_lease_of_job(run, Some(due));
+            let token = if is_of_job {
+                run.grant.token
+            } else {
+                OTHER_COMMAND
+            };
+            !self.reports(token, due)
+        })
     }
 
     /// Returns whether a start that may not run the job is the one to say that its run was interrupted.
@@ -76,5 +89,20 @@ mod tests {
         key.rows.remove(&0);
         key.arrive(&hourly(3600));
         assert_eq!(key.state(3600).coverage.hang, None);
+    }
+
+    #[test]
+    fn another_command_that_keeps_getting_in_the_way_is_reported_once_a_day() {
+        let mut key = TestKey::with_successes(&[60]);
+        key.hold(120);
+        let lease = key.rows.remove(&0).expect("a lease");
+        let hours = (3..60).filter(|hour| {
+            let mut other = lease.clone();
+            other.grant.token.0 += u64::from(*hour);
+            other.claimant.command = "vacuum".to_owned();
+            key.rows.insert(0, other);
+            reports(&mut key, (*hour).into(), hour * 60)
+        });
+        assert_eq!(Vec::from_iter(hours), [3, 27, 51]);
     }
 }

@@ -171,7 +171,7 @@ impl ScheduledJob {
     }
 
     /// Returns the time from a due time to the next.
-    fn period<C: Clock>(&self, due: Moment<C>) -> Duration {
+    pub(in crate::schedule) fn period<C: Clock>(&self, due: Moment<C>) -> Duration {
         self.next_due(due).since(due)
     }
 }
