@@ -47,7 +47,9 @@ pub(super) fn ten_years_of_history_stay(release: &str, kind: Kind) {
     store.fill_history(&old, &ages);
     let rows = || BTreeSet::from_iter(QUERIES.iter().flat_map(|sql| store.query(sql)));
     let stored = rows();
-    assert_eq!(stored.len(), 2 * (ages.len() + 1));
+    // Since 0.2.3, the history also has the block and its end.
+    let of_blocks = store.query("SELECT token FROM dblock_history WHERE kind = 'block'");
+    assert_eq!(stored.len(), 2 * (ages.len() + 1) + of_blocks.len());
 
     // In the first releases this setting was for `gc` alone.
     let config = files.path().join("config.toml");

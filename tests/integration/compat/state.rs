@@ -122,8 +122,10 @@ pub(super) fn an_older_host_takes_over_after_a_shutdown(pairing: Pairing) {
             .run()
             .code(0)
             .stdout("ran\n");
-        old.ok("alert").stdout("");
-        assert!(new.ok("alert").text().contains("RESTARTED"));
+        // Versions before 0.2.3 do not know this warning, and leave it to the new host.
+        let printed = [old, new].map(|host| host.ok("alert").text().to_owned());
+        assert!(printed.concat().contains("RESTARTED"), "{printed:?}");
+        assert!(printed.iter().any(String::is_empty), "{printed:?}");
         for host in [old, new] {
             host.ok("alert").stdout("").quiet();
         }
