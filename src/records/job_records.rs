@@ -92,6 +92,7 @@ impl JobRecords {
 
     /// Returns whether this copy may replace that on another server of a quorum. It has to know of a later
     /// end, and to lack nothing that came after: the server may have missed a start or a resolution since.
+    #[cfg(any(feature = "net", test))]
     pub(crate) fn supersedes(&self, other: &Self) -> bool {
         let last_begun = |it: &Self| it.journal.run.as_ref().map_or(0, |run| run.token);
         let resolved_at = |it: &Self| it.resolution.as_ref().map(|resolution| resolution.at);

@@ -8,39 +8,6 @@ use crate::lock::{Ends, Entry, Grant, HOUR, Key, Query, Skip, Skips, millis};
 use crate::store::parts::History;
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct HistoryTables {
-    /// Sorted by their ends.
-    entries: Vec<Entry>,
-    contexts: HashMap<Grant, RunContext>,
-    skips: Vec<Skips>,
-}
-
-impl HistoryTables {
-    /// The holder's report replaces those of others, but not vice versa.
-    pub(super) fn record(&mut self, entry: &Entry, now: i64) {
-        if let Some(place) = self
-            .entries
-            .iter()
-            .rposition(|old| old.grant == entry.grant)
-        {
-            if entry.reported_by_others {
-                return;
-            }
-            self.entries.remove(place);
-        }
-        let mut entry = entry.clone();
-        entry
-            .acquired_at
-            .get_or_insert(now - entry.held.as_millis() as i64);
-        entry.ended_at.get_or_insert(now);
-        let place = self
-            .entries
-            .partition_point(|old| old.ended_at <= entry.ended_at);
-        self.entries.insert(place, entry);
-    }
-}
-
 impl History for Connection {
     fn record(&mut self, entry: &Entry) -> Result<()> {
         self.write_tables(|tables| {

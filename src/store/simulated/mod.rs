@@ -2,13 +2,14 @@
 //! its waiters, and faults. It exists only in tests.
 
 mod history;
+mod history_tables;
 
 use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use self::history::HistoryTables;
+use self::history_tables::HistoryTables;
 use super::memory::{Memory, MemoryStore};
 use super::parts::{Admin, Amendment, Backend, History, Link, Locks, Records, Waiters};
 use super::{

@@ -2,6 +2,7 @@
 //! ignore signals, or keep forking.
 
 use std::fs;
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -671,13 +672,14 @@ fn member_forked_during_a_scan_keeps_the_lock() {
 #[test]
 fn earlier_children_of_the_script_survive() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
-    let (helper, gate) = (store.file("helper"), store.gate());
+    let (first, helper, gate) = (store.file("first"), store.file("helper"), store.gate());
     let script = format!(
-        "(sleep 0.2; sleep 60 & echo $! >'{0}') & \
+        "(sleep 0.2; sleep 60 & echo $! >'{0}') & echo $! >'{2}'; \
          exec dblock run --key k --ttl 4s -- sh -c 'until [ -s {0} ]; do sleep 0.05; done; \
          {1}; kill -9 $PPID; sleep 60'",
         helper.display(),
-        gate.wait()
+        gate.wait(),
+        first.display()
     );
     let running = processes.mark(store.shell(&script)).start();
     let left = wait::until("the helper's child", || {
@@ -688,6 +690,13 @@ fn earlier_children_of_the_script_survive() {
             Err(text)
         }
     });
+    // dblock learns of the orphan when the helper has exited, and that may take a moment.
+    wait::until("the helper to be reaped", || {
+        let pid = fs::read_to_string(&first).unwrap_or_default();
+        let is_gone = pid.ends_with('\n') && !Path::new(&format!("/proc/{}", pid.trim())).exists();
+        wait::check(is_gone, pid)
+    });
+    store.wait_for_renewal("k");
     gate.open();
     running.wait().code(76);
     assert!(left.is_alive(), "a stranger was killed");

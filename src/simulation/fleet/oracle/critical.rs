@@ -1,8 +1,8 @@
 //! Rule 3: a job that stays failed, hung or unstarted is critical by the first alert round after the
 //! manual's limit. Nothing else is.
 
-use super::Verdict;
 use super::truth::{TTL, Truth};
+use super::verdict::Verdict;
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{Notification, Run, RunEnd, Severity, Starter};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};

@@ -1,8 +1,8 @@
 //! Rule 4: `recovered` and `store-up` are true when they are sent. An incident has one beginning and
 //! one end, also beside older hosts.
 
-use super::Verdict;
 use super::truth::Truth;
+use super::verdict::Verdict;
 use crate::simulation::fleet::log::{Log, Notification, RunEnd, Severity, Starter, overlap};
 use crate::simulation::fleet::scenario::{Event, Scenario};
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE};

@@ -22,43 +22,14 @@ mod repeats;
 mod reported;
 mod statements;
 mod truth;
+mod verdict;
 
 pub(super) use self::crontabs::judge_story;
 use self::truth::Truth;
+use self::verdict::Verdict;
+pub(super) use self::verdict::{Kind, Violation};
 use super::log::Log;
 use super::scenario::Scenario;
-
-#[derive(Clone, Debug)]
-pub(super) struct Violation {
-    pub kind: Kind,
-    pub at: i64,
-    pub detail: String,
-}
-
-impl Violation {
-    fn new(kind: Kind, at: i64, detail: impl Into<String>) -> Self {
-        Self {
-            kind,
-            at,
-            detail: detail.into(),
-        }
-    }
-}
-
-/// The number of a rule, and the way in which it is broken.
-pub(super) type Kind = (u8, &'static str);
-
-#[derive(Default)]
-struct Verdict(Vec<Violation>);
-
-impl Verdict {
-    /// Only the first of a kind is kept, because the others tend to follow from it.
-    fn add(&mut self, kind: Kind, at: i64, detail: impl Into<String>) {
-        if self.0.iter().all(|known| known.kind != kind) {
-            self.0.push(Violation::new(kind, at, detail));
-        }
-    }
-}
 
 pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
     let mut verdict = Verdict::default();

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::Verdict;
 use super::truth::Truth;
+use super::verdict::Verdict;
 use crate::simulation::fleet::log::{Log, Mail, RunEnd, Sender, Severity, Start, overlap};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 

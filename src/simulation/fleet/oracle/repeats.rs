@@ -1,7 +1,7 @@
 //! Rule 2: no due time is started more often than its entry allows.
 
-use super::Verdict;
 use super::truth::Truth;
+use super::verdict::Verdict;
 use crate::simulation::fleet::log::{Run, RunEnd, Starter};
 use crate::simulation::fleet::scheduler::SECOND;
 

@@ -1,7 +1,7 @@
 //! Rule 1: each due time has a success, was resolved, or is reported.
 
-use super::Verdict;
 use super::truth::{TTL, Truth};
+use super::verdict::Verdict;
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{RunEnd, Severity, Starter};
 use crate::simulation::fleet::scenario::AlertLine;

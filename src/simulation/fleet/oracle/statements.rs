@@ -1,8 +1,8 @@
 //! Rule 5: what a command or a message states or predicts is true. Its advice repeats no finished run
 //! and hides no fault.
 
-use super::Verdict;
 use super::truth::{TTL, Truth};
+use super::verdict::Verdict;
 use crate::simulation::fleet::log::{Notification, RunEnd, Start, Starter, overlap};
 use crate::simulation::fleet::scenario::{Event, host_name};
 use crate::simulation::fleet::scheduler::{MINUTE, SECOND};

@@ -1,7 +1,7 @@
 //! Plays a story about crontabs. Its hosts have lines of their own, and the store is checked as by
 //! `dblock status --check`.
 
-use super::process::Launch;
+use super::state::Launch;
 use super::{Happening, Player};
 use crate::health::{CheckResult, Level, Overview};
 use crate::lock::millis;

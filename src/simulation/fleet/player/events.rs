@@ -2,22 +2,16 @@
 
 use std::io::Write as _;
 
-use super::process::Launch;
+use super::state::{Backup, Launch};
 use super::{Happening, Player, url};
 use crate::job::supervisor::Event as Report;
 use crate::lock::{End, Ending, Entry, Key, Revocation, State, millis};
 use crate::simulation::fleet::log::{Block, Command, Downtime, NEVER, RunEnd, Starter};
 use crate::simulation::fleet::scenario::{Event, Hosts, Job, PowerOff, length_word, words, zone};
 use crate::simulation::fleet::scheduler::MINUTE;
-use crate::store::simulated::{self, Tables};
+use crate::store::simulated;
 use crate::store::{Limits, StoreError};
 use crate::system::signals::Sig;
-
-pub(super) struct Backup {
-    at: i64,
-    tables: Tables,
-    blocks: Vec<Block>,
-}
 
 impl Player<'_> {
     pub(super) fn plan_events(&mut self) {

@@ -1,6 +1,6 @@
 //! What a job does once dblock has started it.
 
-use super::process::Process;
+use super::state::Process;
 use super::{Happening, Player};
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::job::supervisor::Event as Report;

@@ -3,6 +3,7 @@
 //! | file | contents |
 //! |---|---|
 //! | this one | the queue of happenings, the hosts and the database |
+//! | `state.rs` | what is kept about processes and backups |
 //! | `process.rs` | a `dblock run`, from its start to its exit |
 //! | `job.rs` | what a job does once it is started |
 //! | `events.rs` | the events of the scenario |
@@ -14,6 +15,7 @@ mod events;
 mod job;
 mod monitoring;
 mod process;
+mod state;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,8 +24,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 pub(super) use self::crontabs::play_story;
-use self::events::Backup;
-use self::process::{Launch, Process};
+use self::state::{Backup, Launch, Process};
 use super::cron;
 use super::log::{Command, Log, Starter};
 use super::scenario::{Event, Job, Scenario, Version, host_name, words, zone};

@@ -5,7 +5,7 @@
 
 use serde::Deserialize;
 
-use super::process::Launch;
+use super::state::Launch;
 use super::{Happening, Player};
 use crate::commands::simulated::execute;
 use crate::simulation::fleet::log::{Mail, Notification, Round, RunEnd, Sender, Starter};

@@ -3,8 +3,9 @@
 
 use std::collections::VecDeque;
 
+use super::state::{Launch, Process, Stage};
 use super::{Happening, Player};
-use crate::commands::simulated::{SimulatedRun, start};
+use crate::commands::simulated::start;
 use crate::exit::Exit;
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::{Action, Event, Supervisor};
@@ -17,38 +18,6 @@ use crate::simulation::fleet::scheduler::MINUTE;
 use crate::store::{Limits, Released, simulated};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
-
-pub(super) struct Launch {
-    pub host: usize,
-    pub job: usize,
-    pub by: Starter,
-    /// The due time that cron means.
-    pub due: Option<i64>,
-    pub words: Vec<String>,
-    /// How long the command takes, if it is not the job's own.
-    pub length: Option<i64>,
-}
-
-pub(super) struct Process {
-    /// Its place in the log's starts.
-    pub id: usize,
-    pub host: usize,
-    pub dblock: SimulatedRun,
-    pub length: Option<i64>,
-    /// Its place in the log's runs, once its job has begun.
-    pub run: Option<usize>,
-    /// When its job will end, and with which status. `None` stands for SIGTERM.
-    pub job_end: Option<(i64, Option<u8>)>,
-    wakes_at: i64,
-    /// It is taken out while the process handles an event.
-    stage: Option<Stage>,
-}
-
-enum Stage {
-    /// While it sleeps in the store's queue, the answer is held back.
-    Acquiring(Box<Acquisition>, Option<(Tick, Reply)>),
-    Supervising(Box<Supervisor>, Granted),
-}
 
 impl Player<'_> {
     fn tick(&self) -> Tick {

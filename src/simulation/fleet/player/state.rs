@@ -1,0 +1,47 @@
+//! What the player keeps about processes and backups.
+
+use crate::commands::simulated::SimulatedRun;
+use crate::job::supervisor::Supervisor;
+use crate::lease::acquire::{Acquisition, Granted};
+use crate::lease::call::Reply;
+use crate::simulation::fleet::log::{Block, Starter};
+use crate::store::simulated::Tables;
+use crate::system::clock::Tick;
+
+pub(super) struct Launch {
+    pub host: usize,
+    pub job: usize,
+    pub by: Starter,
+    /// The due time that cron means.
+    pub due: Option<i64>,
+    pub words: Vec<String>,
+    /// How long the command takes, if it is not the job's own.
+    pub length: Option<i64>,
+}
+
+pub(super) struct Process {
+    /// Its place in the log's starts.
+    pub id: usize,
+    pub host: usize,
+    pub dblock: SimulatedRun,
+    pub length: Option<i64>,
+    /// Its place in the log's runs, once its job has begun.
+    pub run: Option<usize>,
+    /// When its job will end, and with which status. `None` stands for SIGTERM.
+    pub job_end: Option<(i64, Option<u8>)>,
+    pub wakes_at: i64,
+    /// It is taken out while the process handles an event.
+    pub stage: Option<Stage>,
+}
+
+pub(super) enum Stage {
+    /// While it sleeps in the store's queue, the answer is held back.
+    Acquiring(Box<Acquisition>, Option<(Tick, Reply)>),
+    Supervising(Box<Supervisor>, Granted),
+}
+
+pub(super) struct Backup {
+    pub at: i64,
+    pub tables: Tables,
+    pub blocks: Vec<Block>,
+}
