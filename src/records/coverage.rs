@@ -1,12 +1,15 @@
 //! What the journal has no room for about due times without a run of their own: lines that another
 //! has replaced, long runs, and maintenance. A key with none of these has no such record.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
+use super::job_records::JobRecords;
 use super::journal::Missed;
 use crate::lock::rules::Rows;
-use crate::lock::{COVERAGE_SLOT, Now};
+use crate::lock::{COVERAGE_SLOT, Now, Token, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -14,19 +17,19 @@ use crate::system::moment::{HostTime, StoreTime};
 pub(crate) struct Coverage {
     /// The lines in the order in which they were replaced.
     #[serde(skip_serializing_if = "is_default")]
-    pub lines: Vec<ReplacedLine>,
+    pub(super) lines: Vec<ReplacedLine>,
     /// The token of the last success that these lines know of.
     #[serde(skip_serializing_if = "is_default")]
-    pub token: u64,
+    pub(super) token: u64,
     #[serde(skip_serializing_if = "is_default")]
-    pub overrun: Option<Overrun>,
+    pub(super) overrun: Option<Overrun>,
     #[serde(skip_serializing_if = "is_default")]
-    pub long_run: Option<LongRun>,
+    pub(super) long_run: Option<LongRun>,
     #[serde(skip_serializing_if = "is_default")]
-    pub maintenance: Option<Maintenance>,
+    pub(super) maintenance: Option<Maintenance>,
     /// Version 0.2.2 drops this, which only costs another mail.
     #[serde(skip_serializing_if = "is_default")]
-    pub hang: Option<HangReport>,
+    pub(super) hang: Option<HangReport>,
 }
 
 /// A line that the alarm no longer follows. It may have been removed, or it may start again.
@@ -34,12 +37,12 @@ pub(crate) struct Coverage {
 #[serde(default)]
 pub(crate) struct ReplacedLine {
     /// The cron expression.
-    pub every: String,
+    pub(super) every: String,
     /// Like the fields of the journal.
     #[serde(skip_serializing_if = "is_default")]
-    pub grace: Option<u64>,
+    pub(super) grace: Option<u64>,
     #[serde(skip_serializing_if = "is_default")]
-    pub offset: Option<i32>,
+    pub(super) offset: Option<i32>,
     /// Whether it has alternated with another line, so that both are meant to run.
     #[serde(skip_serializing_if = "is_default")]
     pub alternates: bool,
@@ -50,6 +53,33 @@ pub(crate) struct ReplacedLine {
     /// Its due times before that one which no success has covered.
     #[serde(skip_serializing_if = "is_default")]
     pub missed: Option<Missed>,
+}
+
+impl ReplacedLine {
+    /// Returns a line that is replaced `since` now, and whose `next` due time has no success yet.
+    pub(crate) fn of(job: &JobRecords, every: String, since: StoreTime, next: HostTime) -> Self {
+        Self {
+            every,
+            grace: job.journal.grace,
+            offset: job.journal.offset,
+            since,
+            next,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn cron_expression(&self) -> &str {
+        &self.every
+    }
+
+    pub(crate) fn grace(&self) -> Option<Duration> {
+        self.grace.map(Duration::from_millis)
+    }
+
+    /// See [`JobRecords::zone_offset`].
+    pub(crate) fn zone_offset(&self) -> Option<i32> {
+        self.offset
+    }
 }
 
 /// The due times that have passed while a run was still going.
@@ -68,8 +98,19 @@ pub(crate) struct Overrun {
 #[serde(default)]
 pub(crate) struct LongRun {
     /// In milliseconds.
-    pub took: u64,
+    pub(super) took: u64,
     pub ended: StoreTime,
+}
+
+impl LongRun {
+    pub(crate) fn new(took: Duration, ended: StoreTime) -> Self {
+        let took = to_millis(took);
+        Self { took, ended }
+    }
+
+    pub(crate) fn took(self) -> Duration {
+        Duration::from_millis(self.took)
+    }
 }
 
 /// The last block that had an end. Its own row disappears with it.
@@ -79,21 +120,104 @@ pub(crate) struct Maintenance {
     pub from: StoreTime,
     pub until: StoreTime,
     /// The id of the start that has reported the block to cron, if one has.
-    pub reporter: Option<i64>,
+    pub(super) reporter: Option<i64>,
+}
+
+impl Maintenance {
+    pub(crate) fn new(from: StoreTime, until: StoreTime) -> Self {
+        Self {
+            from,
+            until,
+            reporter: None,
+        }
+    }
 }
 
 /// The last start that has reported to cron that a run hangs, or was interrupted and gets no other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct HangReport {
+pub(super) struct HangReport {
     /// The token of that run, or 0 if it was not a run of the job.
-    pub token: u64,
+    pub(super) token: u64,
     /// The id of the start.
-    pub reporter: i64,
-    pub started: HostTime,
+    pub(super) reporter: i64,
+    pub(super) started: HostTime,
 }
 
 impl Coverage {
+    pub(crate) fn replaced_lines(&self) -> &[ReplacedLine] {
+        &self.lines
+    }
+
+    /// Returns whether the replaced lines know of a success. Earlier versions and runs without `--every`
+    /// succeed without looking at them.
+    pub(crate) fn knows_of(&self, success: Token) -> bool {
+        self.token == success.0
+    }
+
+    pub(crate) fn set_replaced_lines(&mut self, lines: Vec<ReplacedLine>, last_success: Token) {
+        // Without lines, a success must not cost a write.
+        self.token = if lines.is_empty() { 0 } else { last_success.0 };
+        self.lines = lines;
+    }
+
+    pub(crate) fn overrun(&self) -> Option<Overrun> {
+        self.overrun
+    }
+
+    pub(crate) fn set_overrun(&mut self, overrun: Option<Overrun>) {
+        self.overrun = overrun;
+    }
+
+    pub(crate) fn long_run(&self) -> Option<LongRun> {
+        self.long_run
+    }
+
+    pub(crate) fn set_long_run(&mut self, run: Option<LongRun>) {
+        self.long_run = run;
+    }
+
+    pub(crate) fn maintenance(&self) -> Option<Maintenance> {
+        self.maintenance
+    }
+
+    pub(crate) fn set_maintenance(&mut self, maintenance: Option<Maintenance>) {
+        self.maintenance = maintenance;
+    }
+
+    /// Returns whether the start with this id is the one to report the maintenance to cron, and records that.
+    pub(crate) fn claim_maintenance_report(&mut self, start: i64) -> bool {
+        // A repeated call finds its own start recorded, and gets the same answer again.
+        let maintenance = self.maintenance.as_mut();
+        maintenance.is_none_or(|it| *it.reporter.get_or_insert(start) == start)
+    }
+
+    /// Returns the same for a `run` of the job, or without one for any other command on its key. An earlier
+    /// report counts unless the time of its start `has_expired`.
+    pub(crate) fn claim_run_report(
+        &mut self,
+        run: Option<Token>,
+        start: i64,
+        started: HostTime,
+        has_expired: impl Fn(HostTime) -> bool,
+    ) -> bool {
+        let token = run.map_or(0, |token| token.0);
+        self.hang
+            .take_if(|report| report.token != token || has_expired(report.started));
+        let own = HangReport {
+            token,
+            reporter: start,
+            started,
+        };
+        self.hang.get_or_insert(own).reporter == start
+    }
+
+    /// Forgets the report of a run that `is_over`. Another command may recur, so its report stays.
+    pub(crate) fn forget_run_report(&mut self, is_over: impl Fn(Token) -> bool) {
+        self.hang
+            .take_if(|report| report.token != 0 && is_over(Token(report.token)));
+    }
+
     pub(crate) fn read(rows: &Rows) -> Self {
         codec::read_beside_schedule(rows, COVERAGE_SLOT)
     }

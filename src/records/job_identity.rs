@@ -16,3 +16,10 @@ pub(crate) struct JobIdentity {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub schema: Option<String>,
 }
+
+impl JobIdentity {
+    /// Returns the checksum by which another record refers to it.
+    pub(super) fn checksum(&self) -> u32 {
+        crc32fast::hash(format!("{}\0{}\0{}", self.id, self.host, self.command).as_bytes())
+    }
+}

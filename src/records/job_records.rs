@@ -162,12 +162,47 @@ impl JobRecords {
         (self.journal.grace, self.journal.offset) = (grace.map(to_millis), offset);
     }
 
-    pub(crate) fn declaration(&self) -> Option<Declaration> {
-        self.journal.declared
+    /// Returns the checksum of the crontab that has declared the job last.
+    pub(crate) fn declaring_crontab(&self) -> Option<u32> {
+        Some(self.journal.declared?.crontab)
     }
 
-    pub(crate) fn declare(&mut self, declaration: Declaration, grace: Option<Duration>) {
-        (self.journal.declared, self.journal.grace) = (Some(declaration), grace.map(to_millis));
+    /// Returns when the job's times became known, if that was through a declaration.
+    pub(crate) fn declared_since(&self) -> Option<StoreTime> {
+        self.journal.declared?.since
+    }
+
+    /// Returns whether it is known that this host, and no other, has declared the job.
+    pub(crate) fn is_declared_only_by(&self, host: &str) -> bool {
+        let declared_by = self.journal.declared.and_then(|it| it.host);
+        declared_by == Some(crc32fast::hash(host.as_bytes()))
+    }
+
+    /// Returns whether the last declaration is known to have had another checksum of its zones.
+    pub(crate) fn was_declared_in_other_zones(&self, zones: Option<u32>) -> bool {
+        let earlier = self.journal.declared.and_then(|it| it.zones);
+        earlier.is_some() && earlier != zones
+    }
+
+    /// Records a declaration. Without `since`, the times are as old as before.
+    pub(crate) fn declare(
+        &mut self,
+        crontab: u32,
+        host: &str,
+        zones: Option<u32>,
+        since: Option<StoreTime>,
+    ) {
+        let is_only_host = self.journal.declared.is_none() || self.is_declared_only_by(host);
+        self.journal.declared = Some(Declaration {
+            crontab,
+            since: since.or(self.declared_since()),
+            host: is_only_host.then(|| crc32fast::hash(host.as_bytes())),
+            zones,
+        });
+    }
+
+    pub(crate) fn set_grace(&mut self, grace: Option<Duration>) {
+        self.journal.grace = grace.map(to_millis);
     }
 
     pub(crate) fn wrong_clock(&self) -> Option<&WrongClock> {

@@ -59,18 +59,18 @@ pub(super) struct Journal {
 /// What `dblock crontab --declare` has said about a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Declaration {
+pub(super) struct Declaration {
     /// A checksum of what identifies its crontab.
-    pub crontab: u32,
+    pub(super) crontab: u32,
     /// When its times became known, if that was not through a start.
-    pub since: Option<StoreTime>,
+    pub(super) since: Option<StoreTime>,
     /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
     /// it when it writes the journal.
     #[serde(skip_serializing_if = "is_default")]
-    pub host: Option<u32>,
+    pub(super) host: Option<u32>,
     /// A checksum of the zones in which cron may read its times. Versions up to 0.2.3 drop it.
     #[serde(skip_serializing_if = "is_default")]
-    pub zones: Option<u32>,
+    pub(super) zones: Option<u32>,
 }
 
 /// What happened at one due time.

@@ -13,8 +13,9 @@
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
 //!
-//! Rules get a job's note, journal, repeats and resolution decoded, as [`JobRecords`]. A stored field is
-//! open only if it is a plain value that needs no interpretation.
+//! Rules get a job's note, journal, repeats and resolution decoded, as [`JobRecords`]. The fields of every
+//! record are private to this layer: rules ask questions, and make named changes. What they get back may be
+//! a plain value that is stored as it is, such as a [`Stamp`], if it needs no interpretation.
 
 mod codec;
 mod conversion;

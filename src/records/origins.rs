@@ -10,27 +10,29 @@ use crate::lock::{Now, ORIGINS_SLOT};
 use crate::system::moment::HostTime;
 
 /// The most entries in [`WatchList::machines`].
-pub(crate) const WATCHED_MAX: usize = 8;
+const WATCHED_MAX: usize = 8;
+
+/// The most characters of a preferred host's name. A host's own is no longer.
+const NAME_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Origins {
     /// The origin of the last run. It has no time, so it changes only with the host or the command.
     #[serde(skip_serializing_if = "is_default")]
-    pub runner: Option<RunOrigin>,
+    pub(super) runner: Option<RunOrigin>,
     /// The line and the machine of the last run under another line.
     #[serde(skip_serializing_if = "is_default")]
-    pub other_line: Option<(u32, u32)>,
+    pub(super) other_line: Option<(u32, u32)>,
     #[serde(skip_serializing_if = "is_default")]
-    pub watch: WatchList,
+    pub(super) watch: WatchList,
     #[serde(rename = "clash", skip_serializing_if = "is_default")]
-    pub double_start: Option<DoubleStart>,
-    /// The last start that has reported that no try was left.
+    pub(super) double_start: Option<DoubleStart>,
     #[serde(skip_serializing_if = "is_default")]
-    pub out_of_tries: Option<HostTime>,
+    pub(super) out_of_tries: Option<HostTime>,
     /// Version 0.2.2 drops this, and the next run puts it back.
     #[serde(rename = "absent", skip_serializing_if = "is_default")]
-    pub absent_favourite: Option<AbsentFavourite>,
+    pub(super) absent_favourite: Option<AbsentFavourite>,
 }
 
 /// The first host of `--prefer`, while other hosts run the job.
@@ -58,40 +60,73 @@ pub(crate) struct Origin {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct RunOrigin {
+pub(super) struct RunOrigin {
     #[serde(flatten)]
-    pub origin: Origin,
+    pub(super) origin: Origin,
     /// A checksum of the run's job in the journal. If that is another, an earlier version has run
     /// the job since.
-    pub job: u32,
+    pub(super) job: u32,
     /// A checksum of the crontab fields.
-    pub line: u32,
+    pub(super) line: u32,
 }
 
 /// The machines whose starts have differed from the run that served them, in their command or, for
 /// an interval, in their time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct WatchList {
-    pub due: HostTime,
+pub(super) struct WatchList {
+    pub(super) due: HostTime,
     /// The most suspicious first.
-    pub machines: Vec<WatchedMachine>,
+    pub(super) machines: Vec<WatchedMachine>,
     /// A job that did not run for that due time.
-    pub other: Option<JobIdentity>,
+    pub(super) other: Option<JobIdentity>,
+}
+
+impl WatchList {
+    fn begin(&mut self, due: HostTime) {
+        self.due = due;
+        self.other = None;
+        self.machines.retain(|watched| watched.differs);
+        for watched in &mut self.machines {
+            watched.start = None;
+            watched.differs = false;
+        }
+    }
+
+    /// A command with another id comes first, and takes the last place if none is free.
+    fn admit(&mut self, machine: u32, has_other_id: bool) {
+        let watched = WatchedMachine {
+            machine,
+            ..WatchedMachine::default()
+        };
+        let place = if has_other_id { 0 } else { self.machines.len() };
+        self.machines.insert(place, watched);
+        self.machines.truncate(WATCHED_MAX);
+    }
+}
+
+/// How a start differs from the run that serves it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Difference {
+    None,
+    /// In its time, or in a part of its command that may be a time of day.
+    Slight,
+    /// In the [id](JobIdentity::id) of its command, which is more suspicious.
+    OtherId,
 }
 
 /// The names of the fields are short, so that enough machines fit into the row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct WatchedMachine {
+pub(super) struct WatchedMachine {
     #[serde(rename = "m")]
-    pub machine: u32,
+    pub(super) machine: u32,
     /// Its first start for this due time.
     #[serde(rename = "s")]
-    pub start: Option<Start>,
+    pub(super) start: Option<Start>,
     /// Whether one of these starts has differed, so that it is watched at the next due time too.
     #[serde(rename = "d")]
-    pub differs: bool,
+    pub(super) differs: bool,
 }
 
 /// One start of a watched machine. It is stored as an array, to save room.
@@ -133,6 +168,95 @@ pub(crate) struct DoubleStart {
 }
 
 impl Origins {
+    /// Returns the origin of the last run, whose job the journal has. Versions before 0.2.2 record none.
+    pub(crate) fn origin_of_run(&self, job: &JobIdentity) -> Option<Origin> {
+        let runner = self.runner.filter(|runner| runner.job == job.checksum());
+        runner.map(|runner| runner.origin)
+    }
+
+    /// Records the origin of a run that begins. `line` is that of its [`Stamp`](super::Stamp).
+    pub(crate) fn begin_run(&mut self, origin: Option<Origin>, job: &JobIdentity, line: u32) {
+        if let Some(last) = self.runner.filter(|last| last.line != line) {
+            self.other_line = Some((last.line, last.origin.machine));
+        }
+        let job = job.checksum();
+        self.runner = origin.map(|origin| RunOrigin { origin, job, line });
+    }
+
+    /// Returns whether the last run under a line is known to have been on a machine.
+    pub(crate) fn has_run_on(&self, line: u32, machine: u32) -> bool {
+        let last_run = self.runner.map(|run| (run.line, run.origin.machine));
+        [last_run, self.other_line].contains(&Some((line, machine)))
+    }
+
+    /// Records a start that has not run the job for `due`. Returns the first recorded start of its machine
+    /// for that due time, which may be this one.
+    ///
+    /// Recording every start would cost a write for each host. So a machine is watched only once it has
+    /// differed from the run, and until a due time passes at which it does not.
+    pub(crate) fn watch(
+        &mut self,
+        due: HostTime,
+        origin: Origin,
+        started: HostTime,
+        difference: Difference,
+    ) -> Option<Start> {
+        let (list, differs) = (&mut self.watch, difference != Difference::None);
+        let is_own = |watched: &WatchedMachine| watched.machine == origin.machine;
+        if !differs && !list.machines.iter().any(is_own) {
+            return None;
+        }
+        if list.due != due {
+            list.begin(due);
+        }
+        if differs && !list.machines.iter().any(is_own) {
+            list.admit(origin.machine, difference == Difference::OtherId);
+        }
+        let watched = list.machines.iter_mut().find(|watched| is_own(watched))?;
+        watched.differs |= differs;
+        Some(*watched.start.get_or_insert(Start::of(origin, started)))
+    }
+
+    /// Returns a job that a watched machine has started, and that did not run.
+    pub(crate) fn skipped_job(&self) -> Option<&JobIdentity> {
+        self.watch.other.as_ref()
+    }
+
+    pub(crate) fn set_skipped_job(&mut self, job: JobIdentity) {
+        self.watch.other = Some(job);
+    }
+
+    pub(crate) fn double_start(&self) -> Option<DoubleStart> {
+        self.double_start
+    }
+
+    pub(crate) fn set_double_start(&mut self, double_start: DoubleStart) {
+        self.double_start = Some(double_start);
+    }
+
+    /// Returns the last start that has reported that no try was left.
+    pub(crate) fn last_try_reported(&self) -> Option<HostTime> {
+        self.out_of_tries
+    }
+
+    pub(crate) fn report_last_try(&mut self, started: HostTime) {
+        self.out_of_tries = Some(started);
+    }
+
+    pub(crate) fn absent_favourite(&self) -> Option<&AbsentFavourite> {
+        self.absent_favourite.as_ref()
+    }
+
+    /// Records which preferred host has not begun the run for `due`, if any.
+    pub(crate) fn set_absent_favourite(&mut self, host: Option<&str>, due: HostTime) {
+        let known = self.absent_favourite.take();
+        self.absent_favourite = host.map(|host| {
+            let host = String::from_iter(host.chars().take(NAME_MAX));
+            let known = known.filter(|known| known.host == host);
+            known.unwrap_or(AbsentFavourite { host, since: due })
+        });
+    }
+
     pub(crate) fn read(rows: &Rows) -> Self {
         codec::read_beside_schedule(rows, ORIGINS_SLOT)
     }

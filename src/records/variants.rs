@@ -11,8 +11,8 @@ use crate::lock::{Key, Now, VARIANTS_SLOT};
 use crate::system::moment::HostTime;
 
 /// The most entries in [`Variants::by_id`] and in [`Variants::by_text`].
-pub(crate) const BY_ID_MAX: usize = 8;
-pub(crate) const BY_TEXT_MAX: usize = 3;
+const BY_ID_MAX: usize = 8;
+const BY_TEXT_MAX: usize = 3;
 
 /// The most entries in [`Suspicion::notified`].
 const RECIPIENTS_MAX: usize = 8;
@@ -22,23 +22,23 @@ const RECIPIENTS_MAX: usize = 8;
 pub(crate) struct Variants {
     /// Commands with different [ids](JobIdentity::id).
     #[serde(skip_serializing_if = "is_default")]
-    pub by_id: Vec<Variant>,
+    pub(super) by_id: Vec<Variant>,
     /// Commands that have one id, by the digest of their whole text.
     #[serde(skip_serializing_if = "is_default")]
-    pub by_text: Vec<Variant>,
+    pub(super) by_text: Vec<Variant>,
     #[serde(skip_serializing_if = "is_default")]
-    pub suspicion: Option<Suspicion>,
+    pub(super) suspicion: Option<Suspicion>,
 }
 
 /// One of the commands. It is stored as an array, so that enough of them fit into the row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "(u32, HostTime, HostTime)")]
-pub(crate) struct Variant {
+pub(super) struct Variant {
     /// Its id or its digest.
-    pub command: u32,
+    pub(super) command: u32,
     /// The first and the last due time for which it was started.
-    pub first: HostTime,
-    pub last: HostTime,
+    pub(super) first: HostTime,
+    pub(super) last: HostTime,
 }
 
 impl From<Variant> for (u32, HostTime, HostTime) {
@@ -58,14 +58,18 @@ pub(crate) struct Suspicion {
     pub first: HostTime,
     pub last: HostTime,
     /// The start that has printed it, if one has.
-    pub printed: Option<HostTime>,
+    pub(super) printed: Option<HostTime>,
     /// Checksums of the recipients that `dblock alert` has notified. Their ledgers cannot hold this,
     /// because version 0.2.1 would remove it.
     #[serde(rename = "told_to", skip_serializing_if = "is_default")]
-    pub notified: Vec<u32>,
+    pub(super) notified: Vec<u32>,
 }
 
 impl Suspicion {
+    pub(crate) fn is_printed(&self) -> bool {
+        self.printed.is_some()
+    }
+
     /// A recipient that cannot be recorded is not notified, because it would be notified again and again.
     pub(crate) fn is_unsent_to(&self, recipient: &Key) -> bool {
         !self.notified.contains(&Ledger::checksum(recipient))
@@ -84,7 +88,77 @@ pub(crate) fn mark_suspicion_notified(rows: &mut Rows, recipient: &Key, now: Now
     }
 }
 
+/// What tells two commands apart.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Commands {
+    Ids([u32; 2]),
+    /// The digests of their whole texts, because they have one id.
+    Texts([u32; 2]),
+}
+
 impl Variants {
+    /// Adds two commands of a due time, as far as there is room. Returns, for each such command of that
+    /// due time, the first one for which it was started.
+    pub(crate) fn add(&mut self, commands: Commands, due: HostTime) -> Vec<HostTime> {
+        let (list, room, commands) = match commands {
+            Commands::Ids(ids) => (&mut self.by_id, BY_ID_MAX, ids),
+            Commands::Texts(texts) => (&mut self.by_text, BY_TEXT_MAX, texts),
+        };
+        for command in commands {
+            if let Some(known) = list.iter_mut().find(|known| known.command == command) {
+                known.last = due;
+            } else if list.len() < room {
+                let (first, last) = (due, due);
+                list.push(Variant {
+                    command,
+                    first,
+                    last,
+                });
+            }
+        }
+        let of_due_time = list.iter().filter(|variant| variant.last == due);
+        of_due_time.map(|variant| variant.first).collect()
+    }
+
+    /// Keeps the commands whose last due time `is_recent`, and returns whether any is left.
+    pub(crate) fn keep_commands(&mut self, is_recent: impl Fn(HostTime) -> bool) -> bool {
+        self.by_id.retain(|variant| is_recent(variant.last));
+        self.by_text.retain(|variant| is_recent(variant.last));
+        self.has_different_ids() || !self.by_text.is_empty()
+    }
+
+    pub(crate) fn has_different_ids(&self) -> bool {
+        !self.by_id.is_empty()
+    }
+
+    pub(crate) fn suspicion(&self) -> Option<&Suspicion> {
+        self.suspicion.as_ref()
+    }
+
+    pub(crate) fn drop_suspicion_if(&mut self, is_outdated: impl FnOnce(&Suspicion) -> bool) {
+        self.suspicion.take_if(|known| is_outdated(known));
+    }
+
+    /// Raises or confirms the suspicion that `count` commands, among them `jobs`, are different jobs.
+    pub(crate) fn suspect(&mut self, jobs: [JobIdentity; 2], count: usize, due: HostTime) {
+        let suspicion = self.suspicion.get_or_insert_with(|| Suspicion {
+            first: due,
+            ..Suspicion::default()
+        });
+        if suspicion.last != due {
+            (suspicion.last, suspicion.jobs) = (due, jobs);
+        }
+        suspicion.count = suspicion.count.max(count);
+    }
+
+    /// Returns the suspicion if no other start has printed it, and records that this one does.
+    pub(crate) fn claim_printing(&mut self, started: HostTime) -> Option<Suspicion> {
+        let suspicion = self.suspicion.as_mut()?;
+        // A repeated call finds its own start recorded, and gets the same answer again.
+        let prints = *suspicion.printed.get_or_insert(started) == started;
+        prints.then(|| suspicion.clone())
+    }
+
     pub(crate) fn read(rows: &Rows) -> Self {
         codec::read_beside_schedule(rows, VARIANTS_SLOT)
     }

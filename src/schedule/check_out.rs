@@ -48,7 +48,7 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
         });
         // A long job may share its lock with a short one that is scheduled.
         let mut coverage = before.coverage.clone();
-        coverage.long_run = before.long_run_after(entry);
+        coverage.set_long_run(before.long_run_after(entry));
         coverage.write(rows, now);
     }
     last_success::note_end(rows, entry, now);

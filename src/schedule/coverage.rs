@@ -10,7 +10,7 @@ use super::decision::calendar::Calendar;
 use super::decision::due::{DAY, Due, Every, MINUTE};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
-use crate::lock::{Entry, Token, to_millis};
+use crate::lock::{Entry, Token};
 use crate::records::Coverage;
 use crate::records::coverage::ReplacedLine;
 use crate::records::journal::Missed;
@@ -33,34 +33,27 @@ impl ScheduleState {
         if due.admission.skew != 0 {
             return (coverage, None);
         }
-        if coverage.token != last_success.0 {
-            // Earlier versions and runs without `--every` leave only their last success, so any
-            // due time before it may have had one.
-            for line in &mut coverage.lines {
+        let mut lines = coverage.replaced_lines().to_vec();
+        if !coverage.knows_of(last_success) {
+            // Only the last of such successes is known, so any due time before it may have had one.
+            for line in &mut lines {
                 line.follow_until(self.job.since().taken_as_host_time(), |_| true);
             }
         }
-        if let Some(replaced) = self.line_replaced_by(due) {
-            coverage.lines.push(replaced);
-        }
+        lines.extend(self.line_replaced_by(due));
 
         let mut gap = None;
         let mut token = last_success;
         if entry.succeeded() {
-            gap = self.follow_lines(&mut coverage.lines, due);
-            coverage.overrun = self.overrun_after(entry, due);
-            coverage.long_run = self.long_run_after(entry);
+            gap = self.follow_lines(&mut lines, due);
+            coverage.set_overrun(self.overrun_after(entry, due));
+            coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
-        } else if let Some(maintenance) = coverage.maintenance.filter(|it| it.until > self.job.now)
-        {
-            coverage.maintenance = Some(maintenance.after_failure(self.job.now));
+        } else if let Some(block) = coverage.maintenance().filter(|it| it.until > self.job.now) {
+            coverage.set_maintenance(Some(block.after_failure(self.job.now)));
         }
-        coverage.lines.retain(|line| line.is_followed(self.job.now));
-        coverage.token = if coverage.lines.is_empty() {
-            0
-        } else {
-            token.0
-        };
+        lines.retain(|line| line.is_followed(self.job.now));
+        coverage.set_replaced_lines(lines, token);
         (coverage, gap)
     }
 
@@ -68,22 +61,18 @@ impl ScheduleState {
     fn line_replaced_by(&self, due: &Due) -> Option<ReplacedLine> {
         let calendar = self.job.calendar.as_ref()?;
         let stays = due.calendar().map(Calendar::fields) == Some(calendar.fields());
-        let mut known = self.coverage.lines.iter();
-        if stays || known.any(|line| line.has_fields_of(calendar)) {
+        let known = self.coverage.replaced_lines();
+        if stays || known.iter().any(|line| line.has_fields_of(calendar)) {
             return None;
         }
         let is_back_in_time = |line: &ReplacedLine| {
             line.is_line_of(due) && due.previous.taken_as_store_time() <= line.since
         };
-        Some(ReplacedLine {
-            alternates: self.coverage.lines.iter().any(is_back_in_time),
-            every: calendar.to_string(),
-            grace: self.job.records.grace().map(to_millis),
-            offset: self.job.records.zone_offset(),
-            since: self.job.now,
-            next: self.job.due_at().taken_as_host_time(),
-            missed: None,
-        })
+        let next = self.job.due_at().taken_as_host_time();
+        let mut line =
+            ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next);
+        line.alternates = known.iter().any(is_back_in_time);
+        Some(line)
     }
 
     /// Applies a success to the replaced lines, and returns the gap that it ends.
@@ -126,8 +115,8 @@ impl ScheduleState {
 
 impl ReplacedLine {
     fn calendar(&self) -> Option<Calendar> {
-        let calendar = self.every.parse::<Calendar>().ok()?;
-        Some(calendar.or_at_offset(self.offset, self.next))
+        let calendar = self.cron_expression().parse::<Calendar>().ok()?;
+        Some(calendar.or_at_offset(self.zone_offset(), self.next))
     }
 
     fn has_fields_of(&self, other: &Calendar) -> bool {
@@ -168,7 +157,7 @@ impl ReplacedLine {
             return;
         };
         let mut due = Due::starting_at(Every::Calendar(calendar.clone()), self.next);
-        due.policy.grace = self.grace.map(Duration::from_millis);
+        due.policy.grace = self.grace();
         for _ in 0..MISSED_MAX {
             let reach = self.reach(&due);
             if success <= due.at - reach {

@@ -12,7 +12,6 @@ use super::state::ScheduleState;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::ScheduleRow;
-use crate::records::journal::Declaration;
 use crate::system::moment::StoreTime;
 
 /// A crontab on one host.
@@ -27,22 +26,6 @@ impl Declarer {
         Self {
             crontab: crc32fast::hash(format!("{prefix}\n{crontab}").as_bytes()),
             host,
-        }
-    }
-
-    fn host_checksum(&self) -> u32 {
-        crc32fast::hash(self.host.as_bytes())
-    }
-
-    /// Returns the declaration that replaces an earlier one, as long as the times stay the same.
-    fn declaration_after(&self, earlier: Option<Declaration>, job: &DeclaredJob) -> Declaration {
-        let host = self.host_checksum();
-        let is_only_host = earlier.is_none_or(|earlier| earlier.host == Some(host));
-        Declaration {
-            crontab: self.crontab,
-            since: earlier.and_then(|earlier| earlier.since),
-            host: is_only_host.then_some(host),
-            zones: job.zones_checksum(),
         }
     }
 }
@@ -93,9 +76,10 @@ impl DeclaredJob {
         from: StoreTime,
     ) -> Option<Calendar> {
         let next = |calendar: &Calendar| calendar.next(from);
-        let earlier_zones = job.records.declaration().and_then(|it| it.zones);
         let still_holds = self.calendars().any(|it| next(it) == next(stored))
-            && earlier_zones.is_none_or(|zones| Some(zones) == self.zones_checksum());
+            && !job
+                .records
+                .was_declared_in_other_zones(self.zones_checksum());
         let due_last = self.calendars().max_by_key(|it| next(it))?;
         (!still_holds && next(due_last) != next(stored)).then(|| due_last.clone())
     }
@@ -123,7 +107,7 @@ pub(crate) fn declare(
         stored_row.unwrap_or_else(|| last_success::first_row(key, &due_by(job.every.clone()), now));
     let stored = ScheduleState::from_records(&row, rows, now);
     let mut records = stored.job.records.clone();
-    let mut declaration = declarer.declaration_after(records.declaration(), job);
+    let mut since = None;
 
     let new_times = if is_known {
         job.times_that_replace(&stored.job)
@@ -134,13 +118,19 @@ pub(crate) fn declare(
         let due = due_by(every);
         // A job that is overdue stays so.
         if !(is_known && stored.job.is_overdue()) {
-            declaration.since = Some(from);
+            since = Some(from);
         }
         row.set_times(due.period(), due.cron_expression());
         row.write(rows);
         records.follow_line_of(&due);
     }
-    records.declare(declaration, job.grace);
+    records.declare(
+        declarer.crontab,
+        &declarer.host,
+        job.zones_checksum(),
+        since,
+    );
+    records.set_grace(job.grace);
     records.set_latest_start(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
 }
@@ -148,19 +138,14 @@ pub(crate) fn declare(
 impl ScheduleState {
     /// Returns the checksum of the crontab that declared the job last.
     pub(crate) fn declaring_crontab(&self) -> Option<u32> {
-        Some(self.job.records.declaration()?.crontab)
+        self.job.records.declaring_crontab()
     }
 
     /// Returns whether a host has declared the job, and no other is known to have declared or
     /// started it.
     pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
-        let declared_on = self
-            .job
-            .records
-            .declaration()
-            .and_then(|declared| declared.host);
         let short_name = identity::short_host(&declarer.host);
-        declared_on == Some(declarer.host_checksum())
+        self.job.records.is_declared_only_by(&declarer.host)
             && self
                 .job
                 .last_host()

@@ -5,22 +5,15 @@ use super::decision::due::Due;
 use super::decision::progress::renewing_run;
 use super::state::ScheduleState;
 use crate::lock::{Holder, Token};
-use crate::records::coverage::HangReport;
-
-/// Stands for the token of any command other than the job. One that recurs is a lasting cause too.
-const OTHER_COMMAND: Token = Token(0);
 
 impl ScheduleState {
     /// Forgets the report of a run that has finished, or that another has followed.
     pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
-        let interrupted = self.job.interrupted_run(holders).map(|run| run.token.0);
-        let is_current = |report: &HangReport| {
+        let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
+        self.coverage.forget_run_report(|run| {
             let mut leases = holders.iter().filter(|row| row.state.is_live());
-            report.token == OTHER_COMMAND.0
-                || interrupted == Some(report.token)
-                || leases.any(|row| row.grant.token.0 == report.token)
-        };
-        self.coverage.hang = self.coverage.hang.filter(is_current);
+            interrupted != Some(run) && !leases.any(|row| row.grant.token == run)
+        });
     }
 
     /// Returns whether another start has lately reported the run that makes this one give up. If none
@@ -28,34 +21,20 @@ impl ScheduleState {
     pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
         renewing_run(holders).is_some_and(|run| {
             let is_of_job = self.job.is_lease_of_job(run, Some(due));
-            let token = if is_of_job {
-                run.grant.token
-            } else {
-                OTHER_COMMAND
-            };
-            !self.reports(token, due)
+            !self.reports(is_of_job.then_some(run.grant.token), due)
         })
     }
 
     /// Returns whether a start that may not run the job is the one to say that its run was interrupted.
     pub(super) fn reports_abandoned_run(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let run = self.job.interrupted_run_for(due, holders);
-        run.is_some_and(|run| self.reports(run.token, due))
+        run.is_some_and(|run| self.reports(Some(run.token), due))
     }
 
-    fn reports(&mut self, run: Token, due: &Due) -> bool {
-        let recent = self
-            .coverage
-            .hang
-            .filter(|report| report.token == run.0 && !due.is_a_day_after(report.started));
-        let report = recent.unwrap_or(HangReport {
-            token: run.0,
-            reporter: due.identity.id,
-            started: due.started,
-        });
-        self.coverage.hang = Some(report);
-        // A repeated call finds its own start recorded, and gets the same answer again.
-        report.reporter == due.identity.id
+    fn reports(&mut self, run: Option<Token>, due: &Due) -> bool {
+        let has_expired = |reported| due.is_a_day_after(reported);
+        self.coverage
+            .claim_run_report(run, due.identity.id, due.started, has_expired)
     }
 }
 
@@ -88,7 +67,10 @@ mod tests {
 
         key.rows.remove(&0);
         key.arrive(&hourly(3600));
-        assert_eq!(key.state(3600).coverage.hang, None);
+        assert_eq!(
+            key.state(3600).coverage,
+            crate::records::Coverage::default()
+        );
     }
 
     #[test]

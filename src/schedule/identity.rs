@@ -30,11 +30,6 @@ impl JobIdentity {
     pub(super) fn program(&self) -> &str {
         program(&self.command)
     }
-
-    /// Returns a checksum of all fields.
-    pub(super) fn checksum(&self) -> u32 {
-        digest(&[&self.id.to_string(), &self.host, &self.command])
-    }
 }
 
 impl Origin {

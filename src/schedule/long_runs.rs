@@ -16,12 +16,12 @@ const PERIODS_REMEMBERED: u32 = 20;
 impl ScheduleState {
     /// Returns the due times that long runs have covered.
     pub(crate) fn overrun(&self) -> Option<Overrun> {
-        self.coverage.overrun.filter(|overrun| overrun.count > 0)
+        self.coverage.overrun().filter(|overrun| overrun.count > 0)
     }
 
     /// Returns the length of the longest recent success that the records know of.
     pub(crate) fn longest_success(&self) -> Option<Duration> {
-        let long_run = self.long_run().map(|run| Duration::from_millis(run.took));
+        let long_run = self.long_run().map(LongRun::took);
         long_run.max(self.job.records.last_duration())
     }
 
@@ -29,33 +29,27 @@ impl ScheduleState {
         let remembered =
             LONG_RUN_REMEMBERED.max(self.job.interval().saturating_mul(PERIODS_REMEMBERED));
         let is_recent = |run: &LongRun| self.job.now.since(run.ended) <= remembered;
-        self.coverage.long_run.filter(is_recent)
+        self.coverage.long_run().filter(is_recent)
     }
 
     /// Returns the longest recent success after this one. The record changes only for a much longer
     /// run, or once a day for one that comes near it, so most runs write nothing.
     pub(super) fn long_run_after(&self, success: &Entry) -> Option<LongRun> {
         let known = self.long_run();
-        let LongRun {
-            took: longest,
-            ended,
-        } = known.unwrap_or_default();
-        let took = to_millis(success.held);
+        let earlier = known.unwrap_or_default();
+        let (took, longest) = (to_millis(success.held), to_millis(earlier.took()));
         let is_longer = took > longest.saturating_add(longest / 4);
-        let confirms = took >= longest / 2 && self.job.now.since(ended) >= DAY;
+        let confirms = took >= longest / 2 && self.job.now.since(earlier.ended) >= DAY;
         // Any run may take a minute longer than usual.
         if success.held <= MINUTE || !(is_longer || confirms) {
             return known;
         }
-        Some(LongRun {
-            took: took.max(longest),
-            ended: self.job.now,
-        })
+        Some(LongRun::new(success.held.max(earlier.took()), self.job.now))
     }
 
     /// Counts the due times that have passed during a successful run.
     pub(super) fn overrun_after(&self, entry: &Entry, due: &Due) -> Option<Overrun> {
-        let mut overrun = self.coverage.overrun;
+        let mut overrun = self.coverage.overrun();
         // The last due time that a run has outlasted usually gets the next run.
         if let Some(overrun) = &mut overrun
             && overrun.open.take() == Some(due.at)

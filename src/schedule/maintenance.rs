@@ -21,15 +21,17 @@ pub(crate) fn note_block(rows: &mut Rows, now: Now) {
 
 impl ScheduleState {
     pub(super) fn follow_block(&mut self, holders: &[Holder]) {
-        self.coverage.maintenance = self.maintenance_after(holders);
+        self.coverage
+            .set_maintenance(self.maintenance_after(holders));
     }
 
     fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
-        let known = self.coverage.maintenance;
+        let known = self.coverage.maintenance();
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
             // It may have been removed before its time.
-            let until = known?.until.min(self.job.now);
-            return Some(Maintenance { until, ..known? });
+            let mut known = known?;
+            known.until = known.until.min(self.job.now);
+            return Some(known);
         };
         let until = self.job.now + block.remaining;
         let is_same = |known: Maintenance| {
@@ -41,11 +43,8 @@ impl ScheduleState {
         // Two blocks are one window unless the job was due between them.
         let began = self.job.now - block.held;
         let continued = known.filter(|known| self.job.next_due(known.until) >= began);
-        let maintenance = Maintenance {
-            from: continued.map_or(began, |known| known.from.min(began)),
-            until,
-            reporter: None,
-        };
+        let from = continued.map_or(began, |known| known.from.min(began));
+        let maintenance = Maintenance::new(from, until);
         Some(
             self.job
                 .failed_at()
@@ -55,25 +54,20 @@ impl ScheduleState {
 
     /// Returns whether [`note_block`] would change anything.
     pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
-        self.maintenance_after(holders) != self.coverage.maintenance
+        self.maintenance_after(holders) != self.coverage.maintenance()
     }
 
     /// Returns whether another start has reported the block that makes this one give up. If none
     /// has, this one is recorded as doing so.
     pub(super) fn has_reported_block(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        match &mut self.coverage.maintenance {
-            Some(maintenance) if holders.iter().any(Holder::is_maintenance) => {
-                // A repeated call finds its own start recorded, and gets the same answer again.
-                *maintenance.reporter.get_or_insert(due.identity.id) != due.identity.id
-            }
-            _ => false,
-        }
+        holders.iter().any(Holder::is_maintenance)
+            && !self.coverage.claim_maintenance_report(due.identity.id)
     }
 
     /// Returns the end of the maintenance that has left the job overdue, as long as the job has had
     /// no chance to succeed since.
     pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
-        let until = self.coverage.maintenance?.until.min(self.job.now);
+        let until = self.coverage.maintenance()?.until.min(self.job.now);
         let due_at = self.job.due_at();
         if due_at > until || !self.is_maintenance(due_at, due_at) {
             return None;
@@ -93,7 +87,7 @@ impl ScheduleState {
 
     /// Returns whether maintenance has covered the due times from `first` to `last`.
     pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
-        self.coverage.maintenance.is_some_and(|maintenance| {
+        self.coverage.maintenance().is_some_and(|maintenance| {
             // A start comes a little after its due time.
             first + MINUTE > maintenance.from && last < self.job.next_due(maintenance.until)
         })
@@ -102,9 +96,9 @@ impl ScheduleState {
 
 impl Maintenance {
     /// A due time whose run has failed is not excused, however soon after it the block began.
-    pub(super) fn after_failure(self, failed_at: StoreTime) -> Self {
-        let from = self.from.max(failed_at + MINUTE);
-        Self { from, ..self }
+    pub(super) fn after_failure(mut self, failed_at: StoreTime) -> Self {
+        self.from = self.from.max(failed_at + MINUTE);
+        self
     }
 }
 

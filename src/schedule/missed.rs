@@ -81,9 +81,10 @@ impl ScheduleState {
     /// Maintenance excuses only due times whose runs it has kept from beginning. The next run replaces
     /// the record of an interrupted one, so the window itself has to leave that due time out.
     pub(super) fn exclude_interrupted_run_from_maintenance(&mut self, holders: &[Holder]) {
-        let (Some(maintenance), Some(run)) =
-            (self.coverage.maintenance, self.job.interrupted_run(holders))
-        else {
+        let (Some(maintenance), Some(run)) = (
+            self.coverage.maintenance(),
+            self.job.interrupted_run(holders),
+        ) else {
             return;
         };
         let is_its_record = |record: &&DueRecord| record.stamp.at == run.due;
@@ -94,7 +95,8 @@ impl ScheduleState {
                 && self.job.since() > run.started.taken_as_store_time());
         let first = self.job.due_at();
         if !is_settled && self.is_maintenance(first, first) {
-            self.coverage.maintenance = Some(maintenance.after_failure(first));
+            self.coverage
+                .set_maintenance(Some(maintenance.after_failure(first)));
         }
     }
 

@@ -4,9 +4,6 @@ use super::evidence::{Advice, Observer};
 use crate::records::origins::AbsentFavourite;
 use crate::schedule::decision::due::Due;
 
-/// The most characters of a name that are stored. A host's own is no longer.
-const NAME_MAX: usize = 64;
-
 impl Observer<'_> {
     /// Looks at a start by the scheduler whose run begins.
     pub(super) fn note_preference(&mut self, due: &Due) {
@@ -14,20 +11,15 @@ impl Observer<'_> {
         if self.job.records.run_for(due).is_some() {
             return;
         }
-        let known = self.evidence.origins.absent_favourite.take();
-        self.evidence.origins.absent_favourite = due.policy.preference.as_ref().map(|preference| {
-            let host = String::from_iter(preference.favourite.chars().take(NAME_MAX));
-            let known = known.filter(|known| known.host == host);
-            known.unwrap_or(AbsentFavourite {
-                host,
-                since: due.at,
-            })
-        });
+        let favourite = due.policy.preference.as_ref().map(|it| &*it.favourite);
+        self.evidence
+            .origins
+            .set_absent_favourite(favourite, due.at);
     }
 }
 
 impl<'a> Advice<'a> {
     pub(crate) fn absent_favourite(&self) -> Option<&'a AbsentFavourite> {
-        self.evidence.origins.absent_favourite.as_ref()
+        self.evidence.origins.absent_favourite()
     }
 }

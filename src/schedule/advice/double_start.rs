@@ -60,12 +60,12 @@ impl Observer<'_> {
                 let start_of_run = Start::of(runner, run.started);
                 let two = TwoCommands::of(due, start_of_run, &due.identity.job)?;
                 // Another machine may run the job next time.
-                self.evidence.origins.watch.note(pair, true);
+                self.watch(pair, true);
                 two
             }
             _ => self.watch_machine(pair)?,
         };
-        let double_start = match self.evidence.origins.double_start {
+        let double_start = match self.evidence.origins.double_start() {
             Some(last) if last.due == run.due => last,
             last => DoubleStart {
                 due: run.due,
@@ -75,7 +75,7 @@ impl Observer<'_> {
                 }),
             },
         };
-        self.evidence.origins.double_start = Some(double_start);
+        self.evidence.origins.set_double_start(double_start);
         let cannot_wait = due.is_rare() && !two.may_be_one_job(&run.job, &DoubleStart::default());
         (double_start.repeated || cannot_wait).then_some(two.other_job)
     }
@@ -83,18 +83,18 @@ impl Observer<'_> {
     /// Compares a start with the first of its machine, which is not the machine of the run.
     fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
         let Pair { due, run, .. } = pair;
-        let watch = &mut self.evidence.origins.watch;
         // The ids of an earlier version's run may be equal although its command is not.
         let may_differ = pair.runner.is_none() && due.identity.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
-        let first_start = watch.note(pair, differs)?;
+        let first_start = self.watch(pair, differs)?;
+        let origins = &mut self.evidence.origins;
         // A job with another id is the clearer example.
         let is_clearer =
             |known: &JobIdentity| known.id == run.job.id && due.identity.job.id != run.job.id;
-        if differs && watch.other.as_ref().is_none_or(is_clearer) {
-            watch.other = Some(due.identity.job.clone());
+        if differs && origins.skipped_job().is_none_or(is_clearer) {
+            origins.set_skipped_job(due.identity.job.clone());
         }
-        let other_job = match &watch.other {
+        let other_job = match origins.skipped_job() {
             Some(known) if !differs || known.host == due.host() => known,
             _ => &due.identity.job,
         };

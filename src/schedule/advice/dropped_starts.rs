@@ -70,7 +70,7 @@ impl Observer<'_> {
         if pair.has_one_host() || self.runs_too_often(due) {
             return false;
         }
-        let first_start = self.evidence.origins.watch.note(&pair, true);
+        let first_start = self.watch(&pair, true);
         first_start.is_none_or(|first| are_together(first.at, due.started))
     }
 

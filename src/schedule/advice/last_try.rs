@@ -21,16 +21,20 @@ impl Observer<'_> {
         let due_time = record.stamp.at;
         let is_late = |started| self.job.is_past_grace(due_time, started);
         // A repeated call finds its own start recorded, and gets the same answer again.
-        let is_reported = self.evidence.origins.out_of_tries.is_some_and(|earlier| {
-            let is_enough = if is_late(due.started) {
-                is_late(earlier) && due.started.since(earlier) < HOUR / 2
-            } else {
-                earlier >= record.started()
-            };
-            earlier != due.started && is_enough
-        });
+        let is_reported = self
+            .evidence
+            .origins
+            .last_try_reported()
+            .is_some_and(|earlier| {
+                let is_enough = if is_late(due.started) {
+                    is_late(earlier) && due.started.since(earlier) < HOUR / 2
+                } else {
+                    earlier >= record.started()
+                };
+                earlier != due.started && is_enough
+            });
         if !is_reported {
-            self.evidence.origins.out_of_tries = Some(due.started);
+            self.evidence.origins.report_last_try(due.started);
         }
         !is_reported
     }

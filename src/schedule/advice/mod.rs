@@ -14,7 +14,7 @@
 //! | `repeated_runs.rs` | hosts that disagree about the due times |
 //! | `absent_favourite.rs` | a preferred host that does not run the job |
 //! | `last_try.rs` | the start that says that no try is left |
-//! | `pair.rs`, `watched_machines.rs`, `recent.rs` | what they have in common |
+//! | `pair.rs`, `recent.rs` | what they have in common |
 
 mod absent_favourite;
 mod double_start;
@@ -33,7 +33,6 @@ mod suspicion;
 #[cfg(test)]
 mod tests;
 mod two_jobs;
-mod watched_machines;
 
 pub(crate) use evidence::Advice;
 pub(super) use evidence::{Evidence, Observer};

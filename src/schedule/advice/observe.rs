@@ -83,7 +83,10 @@ impl Observer<'_> {
         {
             self.job.records.due_times_mut()[index].remove_dropped(due.started);
         }
-        self.note_runner(due);
+        let (start, line) = (&due.identity, due.stamp().line);
+        self.evidence
+            .origins
+            .begin_run(start.origin, &start.job, line);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Compares a start with the run that serves it.
 
 use super::evidence::Observer;
-use crate::records::origins::RunOrigin;
+use crate::records::origins::{Difference, Start};
 use crate::records::{JobIdentity, Origin, Run};
 use crate::schedule::decision::due::{Due, HOUR};
 
@@ -62,32 +62,21 @@ impl Observer<'_> {
     /// Pairs a start with the last run, if that was for its due time.
     pub(super) fn pair<'a>(&self, due: &'a Due) -> Option<Pair<'a>> {
         let run = self.job.records.run_for(due)?;
-        let checksum = run.job.checksum();
-        let runner = self
-            .evidence
-            .origins
-            .runner
-            .filter(|runner| runner.job == checksum);
-        Some(Pair {
-            due,
-            run,
-            runner: runner.map(|runner| runner.origin),
-        })
+        let runner = self.evidence.origins.origin_of_run(&run.job);
+        Some(Pair { due, run, runner })
     }
 
-    /// Records the origin of the start whose run begins.
-    pub(super) fn note_runner(&mut self, due: &Due) {
-        let line = due.stamp().line;
-        if let Some(last) = self.evidence.origins.runner
-            && last.line != line
-        {
-            self.evidence.origins.other_line = Some((last.line, last.origin.machine));
-        }
-        self.evidence.origins.runner = due.identity.origin.map(|origin| RunOrigin {
-            origin,
-            job: due.identity.job.checksum(),
-            line,
-        });
+    /// Records the start of a pair, because a second line may be on a machine that is never the first to get
+    /// the key. Returns that machine's first recorded start for the due time.
+    pub(super) fn watch(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
+        let Pair { due, run, .. } = pair;
+        let difference = match differs {
+            false => Difference::None,
+            true if due.identity.job.id == run.job.id => Difference::Slight,
+            true => Difference::OtherId,
+        };
+        let origins = &mut self.evidence.origins;
+        origins.watch(run.due, due.identity.origin?, due.started, difference)
     }
 
     /// Notices that a host which has just run the job under one line starts it under another.
@@ -100,14 +89,7 @@ impl Observer<'_> {
         };
         let line = earlier.stamp.line;
         let is_soon_after = line != due.stamp().line && due.at.since(earlier.stamp.at) <= HOUR;
-        let last_run = self
-            .evidence
-            .origins
-            .runner
-            .map(|run| (run.line, run.origin.machine));
-        let ran_here =
-            [last_run, self.evidence.origins.other_line].contains(&Some((line, origin.machine)));
-        if is_soon_after && ran_here {
+        if is_soon_after && self.evidence.origins.has_run_on(line, origin.machine) {
             self.job.records.record_or_add(due).set_intended(true);
         }
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use super::evidence::{Advice, Observer};
 use super::recent::LONGEST_DEPLOYMENT;
-use crate::records::variants::{BY_ID_MAX, BY_TEXT_MAX, Suspicion, Variant};
-use crate::records::{JobIdentity, Variants};
+use crate::records::JobIdentity;
+use crate::records::variants::{Commands, Suspicion};
 use crate::schedule::decision::due::{DAY, Due};
 use crate::system::moment::HostTime;
 
@@ -32,7 +32,7 @@ impl Suspicion {
     /// Returns whether `count` commands, among them `jobs`, are more than it was about.
     fn is_outgrown_by(&self, jobs: &[JobIdentity; 2], count: usize, due_time: HostTime) -> bool {
         // Its examples follow the latest starts, so it may have had different ids before.
-        let is_clearer = self.printed.is_none() && self.has_one_id() && !have_one_id(jobs);
+        let is_clearer = !self.is_printed() && self.has_one_id() && !have_one_id(jobs);
         let has_settled = due_time.since(self.first) > SETTLING;
         is_clearer || (has_settled && count > self.count)
     }
@@ -41,7 +41,7 @@ impl Suspicion {
 impl<'a> Advice<'a> {
     /// Returns the suspicion while both commands are being started, unless two jobs are proven.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
-        let suspicion = self.evidence.variants.suspicion.as_ref()?;
+        let suspicion = self.evidence.variants.suspicion()?;
         let is_current = self.job.records.is_recent(suspicion.last);
         (is_current && self.two_jobs().is_none()).then_some(suspicion)
     }
@@ -60,26 +60,28 @@ impl Observer<'_> {
     ) {
         let variants = &mut self.evidence.variants;
         let records = &self.job.records;
-        let is_recent = |variant: &Variant| records.is_recent(variant.last);
-        variants.by_id.retain(is_recent);
-        variants.by_text.retain(is_recent);
         // After a pause in which the hosts have agreed, other commands are another suspicion.
-        let has_paused = variants.by_id.is_empty() && variants.by_text.is_empty();
-        if has_paused {
-            variants
-                .suspicion
-                .take_if(|known| due_time.since(known.last) > PAUSE && !known.is_about(&jobs));
+        if !variants.keep_commands(|last| records.is_recent(last)) {
+            variants.drop_suspicion_if(|known| {
+                due_time.since(known.last) > PAUSE && !known.is_about(&jobs)
+            });
         }
 
-        let count = match texts {
-            _ if !have_one_id(&jobs) => {
-                let ids = jobs.each_ref().map(|job| job.id);
-                count_lasting(&mut variants.by_id, BY_ID_MAX, ids, due_time)
-            }
-            Some(texts) => count_lasting(&mut variants.by_text, BY_TEXT_MAX, texts, due_time),
-            None => 0,
+        let commands = match texts {
+            _ if !have_one_id(&jobs) => Commands::Ids(jobs.each_ref().map(|job| job.id)),
+            Some(texts) => Commands::Texts(texts),
+            None => return,
         };
-        if count >= 2 {
+        let first_seen = variants.add(commands, due_time).into_iter();
+        let lasting = first_seen.filter(|first| due_time.since(*first) >= LONGEST_DEPLOYMENT);
+        let count = lasting.count();
+        // Commands with different ids are the clearer evidence, for as long as they come.
+        let has_clearer = variants.has_different_ids()
+            && variants
+                .suspicion()
+                .is_some_and(|known| !known.has_one_id());
+        if count >= 2 && !(have_one_id(&jobs) && has_clearer) {
+            variants.drop_suspicion_if(|known| known.is_outgrown_by(&jobs, count, due_time));
             variants.suspect(jobs, count, due_time);
         }
     }
@@ -91,64 +93,12 @@ impl Observer<'_> {
         if self.advice().suspicion()?.has_one_id() {
             return None;
         }
-        let suspicion = self.evidence.variants.suspicion.as_mut()?;
-        // A repeated call finds its own start recorded, and gets the same answer again.
-        let prints = *suspicion.printed.get_or_insert(due.started) == due.started;
-        prints.then(|| suspicion.clone())
-    }
-}
-
-impl Variants {
-    /// Raises or confirms the suspicion that `count` commands are different jobs.
-    fn suspect(&mut self, jobs: [JobIdentity; 2], count: usize, due_time: HostTime) {
-        if let Some(known) = &self.suspicion {
-            // Commands with different ids are the clearer evidence, for as long as they come.
-            let has_clearer = !known.has_one_id() && !self.by_id.is_empty();
-            if have_one_id(&jobs) && has_clearer {
-                return;
-            }
-        }
-        self.suspicion
-            .take_if(|known| known.is_outgrown_by(&jobs, count, due_time));
-        let suspicion = self.suspicion.get_or_insert_with(|| Suspicion {
-            first: due_time,
-            ..Suspicion::default()
-        });
-        if suspicion.last != due_time {
-            suspicion.last = due_time;
-            suspicion.jobs = jobs;
-        }
-        suspicion.count = suspicion.count.max(count);
+        self.evidence.variants.claim_printing(due.started)
     }
 }
 
 fn have_one_id([one, other]: &[JobIdentity; 2]) -> bool {
     one.id == other.id
-}
-
-/// Adds two commands of a due time to a list, as far as it has room. Returns how many commands of
-/// that due time have outlasted a deployment.
-fn count_lasting(
-    list: &mut Vec<Variant>,
-    room: usize,
-    commands: [u32; 2],
-    due_time: HostTime,
-) -> usize {
-    for command in commands {
-        if let Some(known) = list.iter_mut().find(|known| known.command == command) {
-            known.last = due_time;
-        } else if list.len() < room {
-            list.push(Variant {
-                command,
-                first: due_time,
-                last: due_time,
-            });
-        }
-    }
-    let is_lasting = |variant: &&Variant| {
-        variant.last == due_time && variant.last.since(variant.first) >= LONGEST_DEPLOYMENT
-    };
-    list.iter().filter(is_lasting).count()
 }
 
 #[cfg(test)]

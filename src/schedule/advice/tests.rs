@@ -11,8 +11,8 @@ use proptest::test_runner::RngSeed;
 use crate::lock::Token;
 use crate::lock::rules::Rows;
 use crate::records::journal::CommandDifference;
-use crate::records::origins::{DoubleStart, RunOrigin, Start, WatchList, WatchedMachine};
-use crate::records::variants::{Suspicion, Variant};
+use crate::records::origins::{Difference, DoubleStart};
+use crate::records::variants::Commands;
 use crate::records::{JobIdentity, JobRecords, Origin, Origins, Variants};
 use crate::schedule::decision::start::Trigger;
 use crate::schedule::fixtures::{TestKey, at, lease, now, start_of_any_line};
@@ -97,27 +97,23 @@ prop_compose! {
         double_start in option::of((time(), origin(), origin(), any::<bool>())),
         out_of_tries in option::of(time()),
     ) -> Origins {
-        let watched = |(origin, at, differs): (Origin, HostTime, bool)| WatchedMachine {
-            machine: origin.machine,
-            start: Some(Start::of(origin, at)),
-            differs,
-        };
-        Origins {
-            runner: runner.map(|due| RunOrigin {
-                origin: due.identity.origin.expect("an origin"),
-                job: due.identity.job.checksum(),
-                line: due.stamp().line,
-            }),
-            other_line: None,
-            absent_favourite: None,
-            watch: WatchList { due, machines: machines.into_iter().map(watched).collect(), other },
-            double_start: double_start.map(|(due, one, other, repeated)| DoubleStart {
-                due,
-                commands: [one.command, other.command],
-                repeated,
-            }),
-            out_of_tries,
+        let mut origins = Origins::default();
+        if let Some(run) = runner {
+            origins.begin_run(run.identity.origin, &run.identity.job, run.stamp().line);
         }
+        for (origin, at, differs) in machines {
+            origins.watch(due, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
+        }
+        if let Some(job) = other {
+            origins.set_skipped_job(job);
+        }
+        if let Some((due, one, other, repeated)) = double_start {
+            origins.set_double_start(DoubleStart { due, commands: [one.command, other.command], repeated });
+        }
+        if let Some(started) = out_of_tries {
+            origins.report_last_try(started);
+        }
+        origins
     }
 }
 
@@ -126,17 +122,16 @@ prop_compose! {
         seen in vec((job(), time(), time()), 0..4),
         suspicion in option::of(([job(), job()], time(), time())),
     ) -> Variants {
-        let variant = |(job, first, last): (JobIdentity, _, _)| Variant { command: job.id, first, last };
-        Variants {
-            by_id: seen.into_iter().map(variant).collect(),
-            by_text: Vec::new(),
-            suspicion: suspicion.map(|(jobs, first, last)| Suspicion {
-                jobs,
-                first,
-                last,
-                ..Suspicion::default()
-            }),
+        let mut variants = Variants::default();
+        for (job, first, last) in seen {
+            variants.add(Commands::Ids([job.id; 2]), first);
+            variants.add(Commands::Ids([job.id; 2]), last);
         }
+        if let Some((jobs, first, last)) = suspicion {
+            variants.suspect(jobs.clone(), 0, first);
+            variants.suspect(jobs, 0, last);
+        }
+        variants
     }
 }
 

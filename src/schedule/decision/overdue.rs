@@ -68,7 +68,7 @@ impl ScheduledJob {
 
     /// Returns the first due time of a declared job, until it has had a success since.
     fn first_declared(&self) -> Option<StoreTime> {
-        let declared_at = self.records.declaration()?.since?;
+        let declared_at = self.records.declared_since()?;
         let has_succeeded_since = self.records.was_ever_settled() && self.since() >= declared_at;
         if has_succeeded_since {
             return None;
