@@ -47,7 +47,7 @@ impl Arguments {
     /// Notes what a word means for those that follow it. In a script, `written` has its quotes and
     /// substitutions.
     pub(super) fn remember(&mut self, word: &str, written: &str) {
-        let is_program = self.rules == Rules::Current && self.position.expects_program();
+        let is_program = self.rules != Rules::OfKeys && self.position.expects_program();
         let own = names::convention(word, is_program);
         for convention in own.into_iter().chain(expanded_conventions(word, written)) {
             if !self.conventions.contains(&convention) {
@@ -70,9 +70,10 @@ impl Arguments {
         let by_name = [
             self.start_by_option(word, is_value),
             self.start_by_name(word),
+            start_of_likely_password(word, written).filter(|_| self.rules == Rules::Wary),
         ];
         // The `-print` of `find /var/backups/mysql -print` is no password.
-        let is_of_file_tool = self.rules == Rules::Current && self.position.is_in_file_tool();
+        let is_of_file_tool = self.rules != Rules::OfKeys && self.position.is_in_file_tool();
         let conventions = self.conventions.iter().filter(move |_| !is_of_file_tool);
         let by_convention =
             conventions.map(move |&it| self.start_by_convention(word, is_value, it));
@@ -171,6 +172,19 @@ fn expanded_conventions(word: &str, written: &str) -> impl Iterator<Item = Conve
     let expansion = if word.starts_with('$') { written } else { "" };
     let parts = expansion.split(|letter| !is_name_char(letter));
     parts.filter_map(|name| names::convention(&name.to_ascii_lowercase(), false))
+}
+
+/// Returns the offset of the value in `-pVALUE`, unless that looks like further options, a port or a path.
+fn start_of_likely_password(word: &str, written: &str) -> Option<usize> {
+    let value = word.strip_prefix("-p")?;
+    let is_quoted = written.starts_with("-p'") || written.starts_with("-p\"");
+    let is_name = |letter: char| letter.is_ascii_lowercase() || letter == '-';
+    let name = value.split('=').next().unwrap_or_default();
+    let is_harmless = value.len() < 4
+        || name.chars().all(is_name)
+        || value.parse::<u16>().is_ok()
+        || value.starts_with('/');
+    (is_quoted || !is_harmless).then_some("-p".len())
 }
 
 /// Returns whether a word is a path that does not look like a program's.

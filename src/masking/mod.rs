@@ -106,6 +106,12 @@ pub(crate) fn without_passwords(text: &str) -> String {
     mask_line(text, Rules::Current)
 }
 
+/// Hides the secrets in a line of text, and what only looks like one. This is for a person who has the
+/// original at hand, so that a mask too many costs little.
+pub(crate) fn without_likely_passwords(text: &str) -> String {
+    mask_line(text, Rules::Wary)
+}
+
 /// Returns whether version 0.2.2 finds a secret in a line of text. This is for decisions in which
 /// all versions have to agree, above all the keys of `dblock crontab`.
 ///

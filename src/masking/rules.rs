@@ -1,4 +1,4 @@
-//! The two sets of rules by which secrets are searched for. Pure.
+//! The sets of rules by which secrets are searched for. Pure.
 
 use super::inner_words;
 use super::names::{self, Value};
@@ -6,6 +6,8 @@ use super::names::{self, Value};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rules {
     Current,
+    /// These also take `-pVALUE` for a password in a program that is not known, if the value looks like one.
+    Wary,
     /// Those of version 0.2.2. They decide whether a query is part of a key of `dblock crontab`,
     /// and whether it accepts a URL, so what they find must not change.
     OfKeys,
@@ -18,6 +20,6 @@ impl Rules {
             return false;
         }
         names::has_secret_ending(name, value)
-            || (self == Self::Current && inner_words::is_secret(name, value))
+            || (self != Self::OfKeys && inner_words::is_secret(name, value))
     }
 }

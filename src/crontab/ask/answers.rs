@@ -6,9 +6,9 @@ use super::proposals::{OneHost, Proposal};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::in_background;
-use crate::crontab::read::comments::{DIRECTIVE, SKIP};
-use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::comments::SKIP;
 use crate::crontab::read::table::Table;
+use crate::crontab::write::comments::add_to_comment;
 use crate::crontab::write::convert::convert;
 use crate::crontab::write::remedies::Placement;
 use crate::crontab::write::wrapper::ConvertOptions;
@@ -86,12 +86,7 @@ impl Answers {
             if answer.needs_background() {
                 lines[job.line - 1] = [job.head, &in_background(job), job.tail].concat();
             }
-            let directive = format!("{DIRECTIVE} {}", answer.text());
-            if let Some(line) = job.directive_line {
-                lines[line - 1] = lines[line - 1].replacen(DIRECTIVE, &directive, 1);
-            } else {
-                let line = line_for_comment(job);
-                lines[line - 1].insert_str(0, &format!("# {directive}\n"));
+            if let Some(line) = add_to_comment(&mut lines, job, &answer.text()) {
                 new_lines.push(line + new_lines.len());
             }
         }
@@ -106,13 +101,6 @@ impl Answers {
             new_lines,
         }
     }
-}
-
-/// Returns the line above which a comment for a job goes. A program finds its job directly below
-/// its marker, so nothing may come between them.
-fn line_for_comment(job: &JobLine<'_>) -> usize {
-    let marker = job.marker.filter(|marker| marker.is_of_one_job());
-    marker.map_or(job.line, |marker| marker.line)
 }
 
 impl JobAnswer {

@@ -57,6 +57,7 @@ const REPLACEMENTS: &str = r#"
     . /etc/env; JOB && curl $URL       => -- /bin/sh -c '. /etc/env; JOB && { curl $URL || true; }'
     JOB && curl https://a || curl https://b => -- /bin/sh -c 'JOB && { curl https://a || true; } || { s=$?; curl https://b; exit $s; }'
     [ $(date +\%u) = 7 ] && JOB && curl https://a => -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { JOB && { curl https://a || true; }; }'
+    JOB -pvR -p8080 -p/srv | ts        => -- bash -o pipefail -c 'JOB -pvR -p8080 -p/srv | ts'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -90,7 +91,7 @@ fn the_entry_to_write_instead_passes_all_checks_and_can_be_undone() {
         assert_eq!(advice(&table, &FakeHost), [], "{entry}");
         assert_eq!(converted(&entry, None).expect(&entry).text, entry);
         let undone = undo(&table).expect(&entry).text;
-        assert!(!undone.contains("dblock"), "{undone}");
+        assert!(!undone.contains("dblock run"), "{undone}");
         assert_eq!(
             undone.contains("curl"),
             command.contains("curl"),
@@ -110,18 +111,30 @@ fn undoing_puts_a_ping_back_behind_its_job() {
 }
 
 #[test]
-fn undoing_warns_if_another_conversion_would_change_the_key() {
-    let text = converted_entry("JOB | logger\n");
-    let edited = advice_for(&text)[0].entry.clone().expect(&text) + "\n";
-    for (text, warns) in [(text, false), (edited, true)] {
-        let table = Table::read(&text, None, &FakeHost).expect(&text);
-        let notes = undo(&table).expect(&text).notes;
-        assert_eq!(
-            notes[0].text.contains("'# dblock: --key job-"),
-            warns,
-            "{notes:?}"
-        );
+fn an_edited_entry_keeps_its_key_if_it_is_undone_and_converted_again() {
+    for above in ["", "# dblock: --tries 1\n", "#Ansible: job\n"] {
+        let text = converted(&format!("{above}0 2 * * * /opt/job | logger\n"), None);
+        let entry = advice_for(&text.expect(above).text)[0].entry.clone();
+        let edited = format!("{above}{}\n", entry.expect(above));
+        let key = |text: &str| {
+            let (_, rest) = text.rsplit_once("--key ").expect(text);
+            rest.split(' ').next().map(str::to_owned)
+        };
+        let undone = undo(&Table::read(&edited, None, &FakeHost).expect(&edited));
+        let undone = undone.expect(&edited).text;
+        assert!(undone.starts_with("# dblock: --key job-"), "{undone}");
+        let again = converted(&undone, None).expect(&undone).text;
+        assert!(again.contains("dblock run"), "{again}");
+        assert_eq!(key(&again), key(&edited), "{again}");
     }
+}
+
+#[test]
+fn undoing_adds_no_comment_to_entries_that_are_as_they_were_converted() {
+    let original = "0 2 * * * /opt/job | logger\nA=1\n0 2 * * * /opt/job | logger\n";
+    let text = converted(original, None).expect(original).text;
+    let table = Table::read(&text, None, &FakeHost).expect(&text);
+    assert_eq!(undo(&table).expect(&text).text, original);
 }
 
 #[test]
@@ -139,7 +152,10 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         sh -c "JOB $X; echo done"              => into a script
         JOB | sed 10q                          => with pipefail, sed could
         f=$(ls | head -1) && JOB $f | logger   => with pipefail, head could
-        JOB || /opt/page                       => unless job is only a check
+        JOB || /opt/page                       => if that is the job
+        /opt/is-primary && JOB || echo standby => if that is the job
+        pg_isready && JOB || echo standby      => if that is the job
+        JOB || mail ops                        => unless job is only a check
         rm -f old; rsync a b                   => if that is the job
         logger start; curl https://a/cron.php  => if that is the job
         curl https://a/health || JOB           => if that is the job
@@ -201,6 +217,9 @@ fn the_entry_to_write_instead_shows_no_secret() {
     for command in [
         "mysqldump -psesame db | gzip >/dump\n",
         "echo sesame | sudo -S JOB | logger\n",
+        "JOB -p\"sesame\" | logger\n",
+        "JOB -psesame1 && curl https://a\n",
+        "JOB 'http://bob:sesame'@'host/u' | logger\n",
         "JOB && curl -u me:sesame https://a\n",
         "JOB; curl \"https://a/$??token=sesame\"\n",
     ] {

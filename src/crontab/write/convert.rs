@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::comments::add_to_comment;
 use super::keys::{JobKey, Keys, is_key_of};
 use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper};
@@ -11,7 +12,7 @@ use crate::crontab::judge::doubts::doubts;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::{position_of_dblock, refusal};
 use crate::crontab::read::command;
-use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
+use crate::crontab::read::directives::{NamedKeys, named_key, named_keys, options_in_comment};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::{Locked, mentions_dblock};
 use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
@@ -37,6 +38,8 @@ pub(crate) struct Edit {
 #[derive(Default)]
 struct Changes {
     commands: BTreeMap<usize, String>,
+    /// What to add to the comment above a line.
+    comments: BTreeMap<usize, String>,
     notes: Vec<LineNote>,
     new_keys: Vec<LineNote>,
 }
@@ -65,6 +68,9 @@ impl Changes {
         for job in &table.jobs {
             if let Some(command) = self.commands.get(&job.line) {
                 lines[job.line - 1] = [job.head, command, job.tail].concat();
+            }
+            if let Some(words) = self.comments.get(&job.line) {
+                add_to_comment(&mut lines, job, words);
             }
         }
         self.notes.sort_by_key(|note| note.line);
@@ -314,7 +320,8 @@ fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
     command
 }
 
-/// Returns the crontab without what [`convert`] has added.
+/// Returns the crontab without what [`convert`] has added. The key of a job that has been edited since goes
+/// into a comment.
 pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
     let mut changes = Changes::default();
     let named = named_keys(table);
@@ -323,11 +330,13 @@ pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
             Some(locked) if locked.is_converted(job, &named) => {
                 let key = locked.value("key").unwrap_or_default();
                 let mut summary = format!("runs on each host again; its key was {key}");
-                if !is_key_of(key, job, &command_without_dblock(job, &locked)) {
-                    summary += &format!(
-                        "; warning: another conversion may give it a new key, and it would then run \
-                         twice, so first put '# dblock: --key {key}' above it"
-                    );
+                let command = command_without_dblock(job, &locked);
+                // With a new key, the job would run twice while another host still has the old one.
+                let is_named = named.contains(key) || named_key(job).is_some();
+                if !is_named && !is_key_of(key, job, &command, table.jobs.len()) {
+                    let option = format!("--key {}", quote(key));
+                    changes.comments.insert(job.line, option);
+                    summary += ", and a comment keeps it for another conversion";
                 }
                 changes.set(job, unwrapped(job, &locked), &summary)?;
             }

@@ -18,7 +18,7 @@ use crate::crontab::read::locked::Locked;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::shell::{self, quoted, unquoted};
 use crate::crontab::read::syntax::span_of;
-use crate::masking::without_passwords;
+use crate::masking::without_likely_passwords;
 
 #[derive(Debug)]
 pub(in crate::crontab) struct WrongStatus {
@@ -50,7 +50,7 @@ pub(in crate::crontab) fn wrong_status(
             let options = job.command[..span.start].trim_end();
             let mut start = options.trim_end_matches("--").trim_end().to_owned();
             if let Some(hook) = &context.hook {
-                start += &format!(" --on-success {}", quoted(&without_passwords(hook)));
+                start += &format!(" --on-success {}", quoted(&without_likely_passwords(hook)));
             }
             let command = with_masked_script(&without_needless_shell(job, command, host));
             let after = &job.command[span.end..];
@@ -81,7 +81,7 @@ fn with_masked_script(command: &str) -> String {
     let last = shell::tokens(command).and_then(|mut tokens| tokens.pop());
     let start = last.map_or(0, |word| word.span.start);
     match unquoted(&command[start..]) {
-        Some(script) => command[..start].to_owned() + &quoted(&without_passwords(&script)),
+        Some(script) => command[..start].to_owned() + &quoted(&without_likely_passwords(&script)),
         None => command.to_owned(),
     }
 }
@@ -89,5 +89,5 @@ fn with_masked_script(command: &str) -> String {
 fn entry(job: &JobLine<'_>, command: &str) -> String {
     let entry = [job.head.trim_start(), command, job.tail.trim_end()].concat();
     let tokens = shell::tokens(command).unwrap_or_default();
-    without_passwords(&without_piped_password(&entry, command, &tokens))
+    without_likely_passwords(&without_piped_password(&entry, command, &tokens))
 }

@@ -15,6 +15,13 @@ use crate::crontab::read::table::Table;
 /// How many keys are tried for one job: many times the number of checksums.
 const TRIES: usize = 1 << 20;
 
+/// What is added to a job's identity if its key is taken.
+const NEXT_CHECKSUM: &[u8] = b"\n";
+
+/// How many of these keys are recognized as a command's own. A checksum is short, so with many more, any key
+/// would pass.
+const NAMESAKES_MAX: usize = 16;
+
 /// The keys of a crontab's jobs.
 #[derive(Default)]
 pub(in crate::crontab) struct Keys {
@@ -112,7 +119,7 @@ impl Keys {
                 return Some(checksum);
             }
             // The same command with other variables, or a collision.
-            hasher.update(b"\n");
+            hasher.update(NEXT_CHECKSUM);
         }
         None
     }
@@ -125,11 +132,17 @@ fn identity(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
     [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
 }
 
-/// Returns whether a conversion would certainly give this key to a job with this command again.
-pub(super) fn is_key_of(key: &str, job: &JobLine<'_>, command: &str) -> bool {
+/// Returns whether a key is one that a conversion gives to a job with this command, among so many `jobs`.
+pub(super) fn is_key_of(key: &str, job: &JobLine<'_>, command: &str, jobs: usize) -> bool {
     let tokens = shell::tokens(command).unwrap_or_default();
-    let checksum = crc32fast::hash(identity(job, command, &tokens).as_bytes());
-    named_key(job).is_some() || key == naming::key(naming::without_checksum(key), checksum)
+    let mut hasher = Hasher::new();
+    hasher.update(identity(job, command, &tokens).as_bytes());
+    let is_next_key = |_| {
+        let checksum = hasher.clone().finalize();
+        hasher.update(NEXT_CHECKSUM);
+        key == naming::key(naming::without_checksum(key), checksum)
+    };
+    (0..jobs.min(NAMESAKES_MAX)).any(is_next_key)
 }
 
 /// Returns all that decides what a line does. Lines that agree in it are one job.

@@ -12,7 +12,7 @@ use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted}
 use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
 use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind, Pipeline, span_of};
 use crate::crontab::write::edits::Edits;
-use crate::masking::without_passwords;
+use crate::masking::without_likely_passwords;
 
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
@@ -304,7 +304,7 @@ impl<'s, 'a> Script<'s, 'a> {
         let written = &self.text[span_of(command)];
         // The user copies what is masked from the present entry, so that part has to work as it is.
         let uses = |text: &str| text.matches("$?").count();
-        if uses(&without_passwords(written)) < uses(written) {
+        if uses(&without_likely_passwords(written)) < uses(written) {
             let restore = format!("(exit ${}); ", self.variable);
             self.edits.insert(span_of(command).start, restore);
             if self.has_errexit {
@@ -399,15 +399,15 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         let by = last_program(last.tokens);
         self.found(Cause::Handled { job, by });
-        // As in `curl URL/health || /opt/restart`.
-        let has_job =
-            |pipelines: &[Pipeline<'_>]| pipelines.iter().any(|it| it.role() == Role::Job);
-        if parts.is_guarded() || (has_job(parts.handlers) && !has_job(parts.work)) {
-            self.give_up(Obstacle::UnclearJob);
-        }
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
         if !parts.handlers.iter().all(|it| it.runs_on_failure) {
             self.give_up(Obstacle::TooIntricate);
+        }
+        // What fails may be only a check, as in `/opt/is-fresh || JOB` and `/opt/is-primary && JOB || echo standby`.
+        let may_be_the_job = |handler: &Pipeline<'_>| handler.role() == Role::Job;
+        let programs = parts.work.iter().filter(|it| it.role() > Role::Incidental);
+        if parts.is_guarded() || parts.handlers.iter().any(may_be_the_job) || programs.count() > 1 {
+            self.give_up(Obstacle::UnclearJob);
         }
         let opening = format!("{{ {}=$?; ", self.variable);
         self.edits.insert(span_of(first.tokens).start, opening);

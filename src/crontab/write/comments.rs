@@ -1,0 +1,23 @@
+//! Writes the `# dblock:` comment above a job.
+
+use crate::crontab::read::comments::DIRECTIVE;
+use crate::crontab::read::job_line::JobLine;
+
+/// Puts `words` into the comment above a job. If that takes a new line, it becomes a part of the element of
+/// `lines` that it precedes, and the number of that line is returned.
+pub(in crate::crontab) fn add_to_comment(
+    lines: &mut [String],
+    job: &JobLine<'_>,
+    words: &str,
+) -> Option<usize> {
+    let directive = format!("{DIRECTIVE} {words}");
+    if let Some(line) = job.directive_line {
+        lines[line - 1] = lines[line - 1].replacen(DIRECTIVE, &directive, 1);
+        return None;
+    }
+    // A program finds its job directly below its marker, so nothing may come between them.
+    let marker = job.marker.filter(|marker| marker.is_of_one_job());
+    let line = marker.map_or(job.line, |marker| marker.line);
+    lines[line - 1].insert_str(0, &format!("# {directive}\n"));
+    Some(line)
+}
