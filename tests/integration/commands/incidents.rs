@@ -249,6 +249,47 @@ fn a_lost_success_is_a_warning_without_a_rerun_that_resolve_ends() {
     assert_eq!(site.kinds("01-06 02:05"), NOTHING);
 }
 
+/// Returns a site whose store has failed at 09:00, and the URL of a copy of it.
+fn site_with_an_outage_and_a_copy() -> (Site, String) {
+    let site = Site::new();
+    site.run("01-04 02:00", NIGHTLY);
+    assert_eq!(site.kinds("01-04 08:55"), NOTHING);
+    site.make_store_unavailable();
+    site.only("01-04 09:00", "store-down critical");
+    let url = format!("{}.dump", site.0.url);
+    (site, url)
+}
+
+#[test]
+fn an_outage_ends_once_the_line_has_moved_to_the_restored_store() {
+    let (mut site, url) = site_with_an_outage_and_a_copy();
+    site.0.url = url;
+    assert_eq!(site.kinds("01-04 09:05"), NOTHING);
+    site.only("01-04 09:10", "store-up info");
+    assert_eq!(site.kinds("01-04 09:15"), NOTHING);
+}
+
+#[test]
+fn a_copy_that_is_watched_beside_the_original_does_not_end_its_outage() {
+    let (mut site, copy) = site_with_an_outage_and_a_copy();
+    let original = site.0.url.clone();
+    // Either line may be the first, also after a long pause.
+    for (time, urls) in [
+        ("01-04 09:05", [&original, &copy]),
+        ("01-04 09:10", [&copy, &original]),
+        ("01-04 10:10", [&copy, &original]),
+    ] {
+        for url in urls {
+            site.0.url.clone_from(url);
+            assert_eq!(site.kinds(time), NOTHING, "{time} {url}");
+        }
+    }
+    site.restore();
+    site.only("01-04 10:15", "store-up info");
+    site.0.url = copy;
+    assert_eq!(site.kinds("01-04 10:30"), NOTHING);
+}
+
 #[test]
 fn a_second_restore_after_resolve_is_a_warning_too() {
     let site = restored_site();
