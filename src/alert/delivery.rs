@@ -110,7 +110,6 @@ impl Round {
         io.deliver(&Report::Changes(store_up, batch))?;
         let has_ended_outage = self.down_since.take().is_some();
         if has_ended_outage {
-            self.unobserved_outage = None;
             io.set_outage_mark(None);
             self.memory.is_outage_planned = false;
         }

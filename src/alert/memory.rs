@@ -21,12 +21,6 @@ use crate::system::moment::{HostTime, StoreTime};
 /// How much later than its end a run may appear in the history.
 const LATE_ENTRY: Duration = Duration::from_secs(600);
 
-/// Two lines that cron starts together end within this time of each other.
-const SAME_MINUTE: Duration = Duration::from_secs(90);
-
-/// A line that starts every five minutes has missed a start after this time.
-const MISSED_START: Duration = Duration::from_secs(7 * 60);
-
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HostMemory {
@@ -43,12 +37,6 @@ pub(crate) struct HostMemory {
     /// Version 0.2.3 has none.
     #[serde(skip_serializing_if = "Lineage::is_empty")]
     lineage: Lineage,
-    /// When the line last ran at this address. Version 0.2.3 has neither this nor the next.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_round: Option<HostTime>,
-    /// The beginning of an outage that was sent for the store's former address, and has had no `store-up`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) former_outage: Option<HostTime>,
 }
 
 /// What may inhibit the alarm about one key.
@@ -73,15 +61,6 @@ impl HostMemory {
         let others = others().into_iter();
         let related = others.filter(|(_, other)| other.lineage.includes(overview));
         related.max_by_key(|(_, other)| other.last_report)
-    }
-
-    /// Returns whether the line with the `other` memory has stopped, while this one has gone on. Only that tells
-    /// a store that has moved from a copy, beside which the original is still watched.
-    pub(super) fn has_outlived(&self, other: &Self, now: HostTime) -> bool {
-        let rounds = self.last_round.zip(other.last_round);
-        rounds.is_some_and(|(own, other)| {
-            own.since(other) > SAME_MINUTE && now.since(other) > MISSED_START
-        })
     }
 
     /// Notes what the store shows now. `down_since` is the beginning of an outage that ends with this.
@@ -169,14 +148,6 @@ mod tests {
         let memory: HostMemory = serde_json::from_str(r#"{"lineage":{"a":[1,2]}}"#).expect("JSON");
         let text = serde_json::to_string(&memory).expect("JSON");
         assert!(text.ends_with(r#","lineage":{"a":[1,2]}}"#), "{text}");
-    }
-
-    #[test]
-    fn the_last_round_and_a_former_outage_are_stored_as_times() {
-        let end = r#","last_round":1,"former_outage":2}"#;
-        let memory: HostMemory = serde_json::from_str(&end.replacen(',', "{", 1)).expect("JSON");
-        let text = serde_json::to_string(&memory).expect("JSON");
-        assert!(text.ends_with(end), "{text}");
     }
 
     #[test]

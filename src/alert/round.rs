@@ -30,8 +30,6 @@ pub(crate) struct Round {
     memory_at_start: HostMemory,
     /// The host's outage mark: `store-down` was sent about an outage since then, and no `store-up` yet.
     pub(super) down_since: Option<HostTime>,
-    /// The beginning of an outage whose effect on the jobs has yet to be looked at.
-    pub(super) unobserved_outage: Option<HostTime>,
     /// When the store first failed during this round.
     first_failure: Option<(Tick, HostTime)>,
 }
@@ -102,36 +100,21 @@ impl Round {
             memory_at_start: memory.clone(),
             memory,
             down_since,
-            unobserved_outage: down_since,
             first_failure: None,
         }
     }
 
-    /// Goes on with the memory that the line had for the store's [former address](HostMemory::predecessor).
-    /// An outage there explains what the jobs have missed, but this may be a copy, so it is not yet over.
-    pub(crate) fn inherit(&mut self, memory: HostMemory, former_outage: Option<HostTime>) {
-        self.memory = memory;
-        self.memory.former_outage = former_outage;
-        self.memory_at_start.clone_from(&self.memory);
-        self.unobserved_outage = former_outage.or(self.unobserved_outage);
-    }
-
-    /// Takes over that outage once nothing watches the former address any more, so that this round ends it.
-    /// `others` has the memory and the outage mark of each other address. Returns which it is, and its mark.
-    pub(crate) fn take_over_outage<T>(
+    /// Goes on with the two files that the line had for the store's [former address](HostMemory::predecessor).
+    /// Returns the beginning of the outage that has yet to end.
+    pub(crate) fn inherit(
         &mut self,
-        others: impl FnOnce() -> Vec<(T, HostMemory, Option<HostTime>)>,
-        now: HostTime,
-    ) -> Option<(T, HostTime)> {
-        let since = self.memory.former_outage.take()?;
-        let (place, other, _) = others()
-            .into_iter()
-            .find(|(.., mark)| *mark == Some(since))?;
-        if !self.memory.has_outlived(&other, now) {
-            self.memory.former_outage = Some(since);
-            return None;
-        }
-        Some((place, *self.down_since.insert(since)))
+        memory: HostMemory,
+        down_since: Option<HostTime>,
+    ) -> Option<HostTime> {
+        self.memory_at_start.clone_from(&memory);
+        self.memory = memory;
+        self.down_since = down_since.or(self.down_since);
+        self.down_since
     }
 
     /// Returns the keys to read even if they look well, and how far back to look for failed runs.
@@ -151,9 +134,7 @@ impl Round {
         }
         let keys = overview.pasts.keys();
         let unscheduled = keys.filter(|key| overview.schedule_of(key).is_none());
-        Ok(self
-            .unobserved_outage
-            .map(|_| unscheduled.cloned().collect()))
+        Ok(self.down_since.map(|_| unscheduled.cloned().collect()))
     }
 
     /// Decides all that a round sends. `now` is this host's time; keys are judged by the store's.
@@ -170,7 +151,7 @@ impl Round {
                 self.memory.maintenance_end =
                     overview.end_of_general_block().filter(|_| are_all_blocked);
                 self.memory
-                    .observe(overview, &known, self.unobserved_outage, read_at);
+                    .observe(overview, &known, self.down_since, read_at);
                 let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
                 Plan::Changes(Changes {
                     is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),

@@ -54,7 +54,6 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
     );
     let mut host = Host::new(session, recipient, outage_mark, Some(memory_file));
     let result = host.play(&mut round, RowFilter::matching(args.r#match.as_deref()));
-    round.memory.last_round = Some(clock::host_time());
     host.save_memory(&round.memory);
     Ok(host.finish(result)?.unwrap_or(Status::Unavailable.into()))
 }
@@ -191,7 +190,6 @@ impl Host {
             // The memory says what to read.
             return self.read_and_plan(round, filter);
         }
-        self.take_over_outage(round);
         if let Some(keys) = round.runs_to_read(&overview)? {
             read_runs(&mut self.session, &keys, &mut overview)?;
         }
@@ -208,37 +206,23 @@ impl Host {
         Ok(round.plan(reading, clock::host_time()))
     }
 
-    /// Takes over the line's memory from the store's former address. Returns whether there was one.
-    fn follow_moved_store(&self, round: &mut Round, overview: &Overview) -> bool {
+    /// Takes over the line's files from the store's former address. Returns whether there was one.
+    fn follow_moved_store(&mut self, round: &mut Round, overview: &Overview) -> bool {
         let others = || {
-            self.other_addresses()
-                .map(|(mark, memory)| (mark.since(), memory))
+            self.memory_file
+                .iter()
+                .flat_map(MemoryFile::others)
                 .collect()
         };
-        let Some((outage, memory)) = round.memory.predecessor(overview, others) else {
+        let Some((place, memory)) = round.memory.predecessor(overview, others) else {
             return false;
         };
-        round.inherit(memory, outage);
+        let former_mark = OutageMark::at(&self.recipient, place);
+        let down_since = round.inherit(memory, former_mark.since());
+        // In this order, because two databases of one server share their mark.
+        former_mark.clear();
+        self.set_outage_mark(down_since);
         true
-    }
-
-    fn take_over_outage(&mut self, round: &mut Round) {
-        let with_outage = |(mark, memory): (OutageMark, _)| {
-            let since = mark.since();
-            (mark, memory, since)
-        };
-        let others = || self.other_addresses().map(with_outage).collect();
-        if let Some((former_mark, since)) = round.take_over_outage(others, clock::host_time()) {
-            // In this order, because two databases of one server share their mark.
-            former_mark.clear();
-            self.set_outage_mark(Some(since));
-        }
-    }
-
-    /// Returns the files that this host has for the same recipient and other addresses.
-    fn other_addresses(&self) -> impl Iterator<Item = (OutageMark, HostMemory)> {
-        let others = self.memory_file.iter().flat_map(MemoryFile::others);
-        others.map(|(place, memory)| (OutageMark::at(&self.recipient, place), memory))
     }
 
     fn read_ledger(&mut self) -> Result<StoredLedger, Error> {

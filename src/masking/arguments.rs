@@ -70,14 +70,19 @@ impl Arguments {
         let by_name = [
             self.start_by_option(word, is_value),
             self.start_by_name(word),
-            start_of_likely_password(word, written).filter(|_| self.rules == Rules::Wary),
         ];
         // The `-print` of `find /var/backups/mysql -print` is no password.
         let is_of_file_tool = self.rules != Rules::OfKeys && self.position.is_in_file_tool();
         let conventions = self.conventions.iter().filter(move |_| !is_of_file_tool);
         let by_convention =
             conventions.map(move |&it| self.start_by_convention(word, is_value, it));
-        by_name.into_iter().chain(by_convention).flatten()
+        let is_wary = self.rules == Rules::Wary && !is_of_file_tool;
+        let by_look = start_of_likely_password(word, written).filter(|_| is_wary);
+        by_name
+            .into_iter()
+            .chain(by_convention)
+            .chain([by_look])
+            .flatten()
     }
 
     /// Returns the offset of the value of a long option such as `--password`. Programs in Go and
@@ -182,7 +187,7 @@ fn start_of_likely_password(word: &str, written: &str) -> Option<usize> {
     let name = value.split('=').next().unwrap_or_default();
     let is_harmless = value.len() < 4
         || name.chars().all(is_name)
-        || value.parse::<u16>().is_ok()
+        || value.split(':').all(|port| port.parse::<u16>().is_ok())
         || value.starts_with('/');
     (is_quoted || !is_harmless).then_some("-p".len())
 }

@@ -78,7 +78,8 @@ fn describe(wrong: &WrongStatus) -> String {
         Ok(entry) => {
             let mut remedy = String::new();
             if wrong.needs_on_success {
-                remedy += "a hook ends after 10 s, so an upload or other work has to stay as it is; \
+                remedy += "a hook ends after 10 s and may fail unnoticed, so a request that does any \
+                           work has to stay as it is; \
                            once every host has dblock 0.2.4 or newer, ";
             }
             if let Cause::Handled { job, .. } = &wrong.cause {

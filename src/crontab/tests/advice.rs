@@ -40,8 +40,10 @@ const REPLACEMENTS: &str = r#"
     curl https://a/go; JOB; echo done  => -- /bin/sh -c 'curl https://a/go; JOB; s=$?; echo done; exit $s'
     JOB; curl https://hc-ping.com/0b1c2d3e-0000-4000-8000-0b1c2d3e4f5a/$? => -- /bin/sh -c 'JOB; s=$?; (exit $s); curl https://hc-ping.com/***; exit $s'
     JOB; /opt/other                    => -- /bin/sh -c 'JOB; s=$?; /opt/other || s=$?; exit $s'
-    JOB; [ $? = 0 ] || mail ops        => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || mail ops; exit $s'
-    JOB; if [ $? = 0 ]; then a; fi     => -- /bin/sh -c 'JOB; s=$?; if [ $s = 0 ]; then a; fi; exit $s'
+    JOB; [ $? = 0 ] || echo no         => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || echo no; exit $s'
+    JOB; if [ $? = 0 ]; then curl u; fi => -- /bin/sh -c 'JOB; s=$?; if [ $s = 0 ]; then curl u; fi; exit $s'
+    (cd /srv && JOB) || echo failed    => -- /bin/sh -c '(cd /srv && JOB) || { s=$?; echo failed; exit $s; }'
+    find /srv -print0 | xargs -0 JOB   => -- bash -o pipefail -c 'find /srv -print0 | xargs -0 JOB'
     JOB; curl https://a &              => -- /bin/sh -c 'JOB; s=$?; curl https://a & exit $s'
     JOB || echo no; echo end           => -- /bin/sh -c 'JOB || { s=$?; echo no; (exit $s); }; s=$?; echo end; exit $s'
     JOB &                              => -- JOB
@@ -57,7 +59,7 @@ const REPLACEMENTS: &str = r#"
     . /etc/env; JOB && curl $URL       => -- /bin/sh -c '. /etc/env; JOB && { curl $URL || true; }'
     JOB && curl https://a || curl https://b => -- /bin/sh -c 'JOB && { curl https://a || true; } || { s=$?; curl https://b; exit $s; }'
     [ $(date +\%u) = 7 ] && JOB && curl https://a => -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { JOB && { curl https://a || true; }; }'
-    JOB -pvR -p8080 -p/srv | ts        => -- bash -o pipefail -c 'JOB -pvR -p8080 -p/srv | ts'
+    JOB -pvR -p8080:80 -p/srv | ts        => -- bash -o pipefail -c 'JOB -pvR -p8080:80 -p/srv | ts'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -130,6 +132,43 @@ fn an_edited_entry_keeps_its_key_if_it_is_undone_and_converted_again() {
 }
 
 #[test]
+fn no_edit_of_a_converted_crontab_makes_undoing_and_converting_change_a_key() {
+    let original = "A=1\n0 1 * * * /opt/job\nA=2\n0 2 * * * /opt/job\n0 3 * * * /opt/job\n";
+    let text = converted(original, None).expect(original).text;
+    let without_first_job = text.lines().filter(|line| !line.starts_with("0 1"));
+    let keys = |text: &str| {
+        let jobs = text.lines().filter(|line| line.starts_with('0'));
+        Vec::from_iter(jobs.map(|line| {
+            line.split("--key ")
+                .nth(1)
+                .expect(line)
+                .split(' ')
+                .next()
+                .map(str::to_owned)
+        }))
+    };
+    for edited in [
+        String::from_iter(without_first_job.map(|line| format!("{line}\n"))),
+        text.replacen("/opt/job\n0 3", "/opt/job -v\n0 3", 1),
+        format!("{} -v\n", text.trim_end()),
+        text.replace("--key job-", "--key billing-"),
+    ] {
+        let table = Table::read(&edited, None, &FakeHost).expect(&edited);
+        let undone = undo(&table).expect(&edited).text;
+        let again = converted(&undone, None).expect(&undone).text;
+        assert_eq!(keys(&again), keys(&edited), "{undone}");
+    }
+}
+
+#[test]
+fn undoing_leaves_a_comment_that_skips_the_job_as_it_is() {
+    let text = format!("# dblock: skip\n{START}job-5bb2 -- /opt/job -v\n");
+    let table = Table::read(&text, None, &FakeHost).expect(&text);
+    let undone = undo(&table).expect(&text).text;
+    assert_eq!(undone, "# dblock: skip\n0 2 * * * /opt/job -v\n");
+}
+
+#[test]
 fn undoing_adds_no_comment_to_entries_that_are_as_they_were_converted() {
     let original = "0 2 * * * /opt/job | logger\nA=1\n0 2 * * * /opt/job | logger\n";
     let text = converted(original, None).expect(original).text;
@@ -155,6 +194,11 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB || /opt/page                       => if that is the job
         /opt/is-primary && JOB || echo standby => if that is the job
         pg_isready && JOB || echo standby      => if that is the job
+        (/opt/check && JOB) || echo standby    => if that is the job
+        flock /l -c 'a && JOB' || echo standby => if that is the job
+        git diff --quiet || git commit -am x   => if that is the job
+        /opt/check; [ $? = 0 ] && JOB          => if that is the job
+        /opt/check; if [ $? = 1 ]; then a; fi  => if that is the job
         JOB || mail ops                        => unless job is only a check
         rm -f old; rsync a b                   => if that is the job
         logger start; curl https://a/cron.php  => if that is the job

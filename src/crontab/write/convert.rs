@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::comments::add_to_comment;
-use super::keys::{JobKey, Keys, is_key_of};
+use super::keys::{JobKey, Keys};
 use super::remedies;
 use super::wrapper::{ConvertOptions, Mode, Wrapper};
 use crate::crontab::host::CronHost;
@@ -12,7 +12,7 @@ use crate::crontab::judge::doubts::doubts;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::arguments::{position_of_dblock, refusal};
 use crate::crontab::read::command;
-use crate::crontab::read::directives::{NamedKeys, named_key, named_keys, options_in_comment};
+use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::{Locked, mentions_dblock};
 use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
@@ -325,6 +325,7 @@ fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
 pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
     let mut changes = Changes::default();
     let named = named_keys(table);
+    let mut keys = Keys::default();
     for job in &table.jobs {
         match Locked::of(job) {
             Some(locked) if locked.is_converted(job, &named) => {
@@ -332,8 +333,7 @@ pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
                 let mut summary = format!("runs on each host again; its key was {key}");
                 let command = command_without_dblock(job, &locked);
                 // With a new key, the job would run twice while another host still has the old one.
-                let is_named = named.contains(key) || named_key(job).is_some();
-                if !is_named && !is_key_of(key, job, &command, table.jobs.len()) {
+                if !job.is_skipped() && !keys.would_give(key, job, &command) {
                     let option = format!("--key {}", quote(key));
                     changes.comments.insert(job.line, option);
                     summary += ", and a comment keeps it for another conversion";

@@ -15,13 +15,6 @@ use crate::crontab::read::table::Table;
 /// How many keys are tried for one job: many times the number of checksums.
 const TRIES: usize = 1 << 20;
 
-/// What is added to a job's identity if its key is taken.
-const NEXT_CHECKSUM: &[u8] = b"\n";
-
-/// How many of these keys are recognized as a command's own. A checksum is short, so with many more, any key
-/// would pass.
-const NAMESAKES_MAX: usize = 16;
-
 /// The keys of a crontab's jobs.
 #[derive(Default)]
 pub(in crate::crontab) struct Keys {
@@ -99,6 +92,30 @@ impl Keys {
         Ok(job_key)
     }
 
+    /// Returns whether a conversion, with the same prefix as before, would give a job this key again once
+    /// it has its `original` command. Call it for each converted job in turn, on keys that begin empty.
+    pub(super) fn would_give(&mut self, key: &str, job: &JobLine<'_>, original: &str) -> bool {
+        let fingerprint = fingerprint(job, original);
+        let tokens = shell::tokens(original).unwrap_or_default();
+        let is_same = match self.by_job.get(&fingerprint) {
+            Some(known) => known == key,
+            None => {
+                let name = naming::without_checksum(key);
+                let checksum = self.free_checksum(name, identity(job, original, &tokens));
+                // A query is part of the name unless it has a password.
+                let (short, long) = naming::names_of(&tokens, |_| true);
+                let mut names = [short, naming::names_of(&tokens, |_| false).0]
+                    .into_iter()
+                    .chain(long);
+                names.any(|own| name.ends_with(&own))
+                    && checksum.is_some_and(|it| naming::key(name, it) == key)
+            }
+        };
+        self.by_job.entry(fingerprint).or_insert(key.to_owned());
+        self.taken.insert(key.to_owned());
+        is_same || named_key(job).is_some()
+    }
+
     /// Returns whether the user has put another line with this key under the lock.
     pub(super) fn is_chosen(&self, key: &str) -> bool {
         self.chosen.contains(key)
@@ -119,7 +136,7 @@ impl Keys {
                 return Some(checksum);
             }
             // The same command with other variables, or a collision.
-            hasher.update(NEXT_CHECKSUM);
+            hasher.update(b"\n");
         }
         None
     }
@@ -130,19 +147,6 @@ impl Keys {
 fn identity(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
     let words = Vec::from_iter(tokens.iter().map(|token| &command[token.span.clone()]));
     [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
-}
-
-/// Returns whether a key is one that a conversion gives to a job with this command, among so many `jobs`.
-pub(super) fn is_key_of(key: &str, job: &JobLine<'_>, command: &str, jobs: usize) -> bool {
-    let tokens = shell::tokens(command).unwrap_or_default();
-    let mut hasher = Hasher::new();
-    hasher.update(identity(job, command, &tokens).as_bytes());
-    let is_next_key = |_| {
-        let checksum = hasher.clone().finalize();
-        hasher.update(NEXT_CHECKSUM);
-        key == naming::key(naming::without_checksum(key), checksum)
-    };
-    (0..jobs.min(NAMESAKES_MAX)).any(is_next_key)
 }
 
 /// Returns all that decides what a line does. Lines that agree in it are one job.
