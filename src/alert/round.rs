@@ -30,6 +30,8 @@ pub(crate) struct Round {
     memory_at_start: HostMemory,
     /// The host's outage mark: `store-down` was sent about an outage since then, and no `store-up` yet.
     pub(super) down_since: Option<HostTime>,
+    /// The outage mark of the store's former address, in the round that has found that address.
+    former_outage: Option<HostTime>,
     /// When the store first failed during this round.
     first_failure: Option<(Tick, HostTime)>,
 }
@@ -100,21 +102,19 @@ impl Round {
             memory_at_start: memory.clone(),
             memory,
             down_since,
+            former_outage: None,
             first_failure: None,
         }
     }
 
-    /// Goes on with the two files that the line had for the store's [former address](HostMemory::predecessor).
-    /// Returns the beginning of the outage that has yet to end.
-    pub(crate) fn inherit(
-        &mut self,
-        memory: HostMemory,
-        down_since: Option<HostTime>,
-    ) -> Option<HostTime> {
+    /// Goes on with the memory that the line had for the store's [former address](HostMemory::predecessor).
+    ///
+    /// An outage there explains what the jobs have missed. But no `store-up` ends it, because this store may
+    /// as well be a copy, whose original is still down.
+    pub(crate) fn inherit(&mut self, memory: HostMemory, former_outage: Option<HostTime>) {
         self.memory_at_start.clone_from(&memory);
         self.memory = memory;
-        self.down_since = down_since.or(self.down_since);
-        self.down_since
+        self.former_outage = former_outage;
     }
 
     /// Returns the keys to read even if they look well, and how far back to look for failed runs.
@@ -150,8 +150,8 @@ impl Round {
                 let are_all_blocked = in_use.iter().all(|key| overview.is_blocked(key));
                 self.memory.maintenance_end =
                     overview.end_of_general_block().filter(|_| are_all_blocked);
-                self.memory
-                    .observe(overview, &known, self.down_since, read_at);
+                let outage = self.former_outage.or(self.down_since);
+                self.memory.observe(overview, &known, outage, read_at);
                 let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
                 Plan::Changes(Changes {
                     is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),

@@ -206,8 +206,8 @@ impl Host {
         Ok(round.plan(reading, clock::host_time()))
     }
 
-    /// Takes over the line's files from the store's former address. Returns whether there was one.
-    fn follow_moved_store(&mut self, round: &mut Round, overview: &Overview) -> bool {
+    /// Takes over the line's memory from the store's former address. Returns whether there was one.
+    fn follow_moved_store(&self, round: &mut Round, overview: &Overview) -> bool {
         let others = || {
             self.memory_file
                 .iter()
@@ -217,11 +217,7 @@ impl Host {
         let Some((place, memory)) = round.memory.predecessor(overview, others) else {
             return false;
         };
-        let former_mark = OutageMark::at(&self.recipient, place);
-        let down_since = round.inherit(memory, former_mark.since());
-        // In this order, because two databases of one server share their mark.
-        former_mark.clear();
-        self.set_outage_mark(down_since);
+        round.inherit(memory, OutageMark::at(&self.recipient, place).since());
         true
     }
 

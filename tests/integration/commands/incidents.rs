@@ -261,12 +261,13 @@ fn site_with_an_outage_and_a_copy() -> (Site, String) {
 }
 
 #[test]
-fn an_outage_ends_once_the_line_has_moved_to_the_restored_store() {
+fn a_store_that_is_restored_under_another_url_names_the_outage_as_the_cause() {
     let (mut site, url) = site_with_an_outage_and_a_copy();
     site.0.url = url;
-    assert_eq!(site.kinds("01-04 09:05"), NOTHING);
-    site.only("01-04 09:10", "store-up info");
-    assert_eq!(site.kinds("01-04 09:15"), NOTHING);
+    // The job's hosts may still be waiting for the store.
+    assert_eq!(site.kinds("01-05 04:00"), NOTHING);
+    let lost = site.only("01-05 05:05", "trouble critical job");
+    assert_says(&lost.message, &["the store was away"], &["cron"]);
 }
 
 #[test]
