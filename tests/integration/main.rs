@@ -36,6 +36,7 @@ mod layers;
 mod library;
 mod packaging;
 mod recipes;
+mod replay;
 mod stored_format;
 mod surface;
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::cron::DueTime;
+use super::script::Step;
 
 /// The end of what has not ended.
 pub(super) const NEVER: i64 = i64::MAX / 2;
@@ -26,6 +27,8 @@ pub(super) struct Log {
     pub blocks: Vec<Block>,
     pub downtimes: Vec<Downtime>,
     pub recipient_failures: Vec<Range<i64>>,
+    /// What was done to the fleet, for a replay on real hosts.
+    pub steps: Vec<(i64, Step)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,18 +12,21 @@
 //! | `oracle/` | the six rules |
 //! | `known_faults.rs` | what breaks them and is not mended yet |
 //! | `shrink.rs`, `timeline.rs`, `tally.rs` | what is printed about failures |
+//! | `script.rs`, `export.rs` | what real hosts replay, to show that the model is true |
 //!
-//! To cross a new feature with all others, add it to `scenario.rs`, `swarm.rs`, `player/events.rs` and
-//! `timeline.rs`.
+//! To cross a new feature with all others, add it to `scenario.rs`, `swarm.rs`, `player/events.rs`,
+//! `player/steps.rs` and `timeline.rs`.
 
 mod cron;
 mod crontabs;
+mod export;
 mod known_faults;
 mod log;
 mod oracle;
 mod player;
 mod scenario;
 mod scheduler;
+mod script;
 mod shrink;
 mod swarm;
 mod tally;
@@ -91,18 +94,6 @@ fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
         }
     }
     tally.conclude(&format!("{count} stories about crontabs from seed {first}"));
-}
-
-/// Plays each scenario on standard input, and prints its log. Both are one line of JSON. So another
-/// program can compare the simulation with real hosts.
-#[test]
-#[ignore = "it reads standard input"]
-fn play_scenarios_from_json() {
-    for line in std::io::stdin().lines() {
-        let scenario = serde_json::from_str(&line.expect("a line")).expect("a scenario");
-        let log = serde_json::to_string(&player::play(&scenario)).expect("JSON");
-        println!("\n{log}");
-    }
 }
 
 /// Returns the timeline of a seed, once it is shrunk.

@@ -60,6 +60,7 @@ pub(super) struct Job {
     pub wait: Option<i64>,
     pub grace: Option<i64>,
     pub timeout: Option<i64>,
+    pub ttl: Option<i64>,
     pub prefers_first_hosts: bool,
     pub length: i64,
     /// Whether two runs in three find nothing to do, and take a second.
@@ -209,6 +210,7 @@ impl Job {
             ("--wait", self.wait.map(length_word)),
             ("--grace", self.grace.map(length_word)),
             ("--timeout", self.timeout.map(length_word)),
+            ("--ttl", self.ttl.map(length_word)),
             (
                 "--prefer",
                 self.prefers_first_hosts.then(|| "web-1,web-2".to_owned()),

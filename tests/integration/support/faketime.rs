@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::Timestamp;
 use tempfile::TempDir;
 
 use super::cleanup::{self, Shell};
@@ -72,9 +73,22 @@ impl FalseClock {
             offset.abs() / 1000,
             offset.abs() % 1000
         );
+        self.write(&seconds);
+    }
+
+    /// Stops the clock at a moment, in milliseconds since 1970. The programs under it must be in UTC.
+    #[track_caller]
+    pub(crate) fn stop_at_ms(&self, moment: i64) {
+        // libfaketime reads the fraction as a float, which may round it down.
+        let moment = Timestamp::from_microsecond(moment * 1000 + 500).expect("a time");
+        self.write(&moment.strftime("%Y-%m-%d %H:%M:%S%.6f\n").to_string());
+    }
+
+    #[track_caller]
+    fn write(&self, setting: &str) {
         // Atomically, because it is read whenever a program asks for the time.
         let new = self.files.path().join("new");
-        fs::write(&new, seconds).expect("the offset can be written");
+        fs::write(&new, setting).expect("the offset can be written");
         fs::rename(&new, self.file()).expect("the offset can be put in place");
     }
 

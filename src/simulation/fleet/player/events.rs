@@ -9,6 +9,7 @@ use crate::lock::{End, Ending, Entry, Key, Revocation, State, millis};
 use crate::simulation::fleet::log::{Block, Command, Downtime, NEVER, RunEnd, Starter};
 use crate::simulation::fleet::scenario::{Event, Hosts, Job, PowerOff, length_word, words, zone};
 use crate::simulation::fleet::scheduler::MINUTE;
+use crate::simulation::fleet::script::Step;
 use crate::store::simulated;
 use crate::store::{Limits, StoreError};
 use crate::system::signals::Sig;
@@ -26,6 +27,7 @@ impl Player<'_> {
     }
 
     pub(super) fn apply(&mut self, event: &Event) {
+        self.note_event(event);
         self.stir();
         let now = self.now;
         match *event {
@@ -83,7 +85,9 @@ impl Player<'_> {
                 self.type_in(job, Starter::Terminal, self.jobs[job].words(), None)
             }
             Event::OtherCommand { job, length } => {
-                let line = format!("dblock run --key {} -- /opt/migrate.sh", self.jobs[job].key);
+                let Job { key, ttl, .. } = &self.jobs[job];
+                let ttl = ttl.map_or(String::new(), |it| format!("--ttl {}", length_word(it)));
+                let line = format!("dblock run --key {key} {ttl} -- /opt/migrate.sh");
                 self.type_in(job, Starter::OtherCommand, words(&line), Some(length));
             }
         }
@@ -125,6 +129,7 @@ impl Player<'_> {
             Hosts::Busy => vec![busy.map_or(0, |run| run.host)],
             Hosts::All => Vec::from_iter(0..self.hosts.len()),
         };
+        self.note_power_off(&hosts, how, loses_files);
         for &host in &hosts {
             self.log.downtimes.push(Downtime {
                 host,
@@ -149,6 +154,7 @@ impl Player<'_> {
     }
 
     pub(super) fn back_up(&mut self, restored_at: i64) {
+        self.note(Step::Backup { restored_at });
         let in_force = self
             .log
             .blocks
@@ -273,6 +279,8 @@ impl Player<'_> {
         let Some(host) = self.host_of_people() else {
             return;
         };
+        let line = format!("dblock force-release {} --yes", self.jobs[job].key);
+        self.note_call(host, true, &words(&line));
         self.enter(host, true);
         let key = Key::from_store(self.jobs[job].key.clone());
         let mut store = simulated::open(Limits::for_command(millis(MINUTE))).expect("a connection");

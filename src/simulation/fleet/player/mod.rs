@@ -9,6 +9,7 @@
 //! | `events.rs` | the events of the scenario |
 //! | `monitoring.rs` | the lines of `alert` and `metrics`, and the person who reads the alerts |
 //! | `crontabs.rs` | the lines and the checks of a story about crontabs |
+//! | `steps.rs` | notes what is done to the fleet, for a replay on real hosts |
 
 mod crontabs;
 mod events;
@@ -16,6 +17,7 @@ mod job;
 mod monitoring;
 mod process;
 mod state;
+mod steps;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -258,6 +260,7 @@ impl<'a> Player<'a> {
             return false;
         };
         let words = words(line);
+        self.note_call(host, true, &words);
         self.enter(host, true);
         let status = execute(&words).status();
         self.log.commands.push(Command {

@@ -86,6 +86,7 @@ impl Player<'_> {
     }
 
     fn run_line(&mut self, host: usize, from: Sender, line: &str) {
+        self.note_call(host, false, &words(line));
         self.enter(host, false);
         execute(&words(line));
         let text = self.take_printed(host).join("\n");

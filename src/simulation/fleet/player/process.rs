@@ -42,6 +42,7 @@ impl Player<'_> {
             status: None,
             has_run: false,
         });
+        self.note_call(host, by != Starter::Cron, &launch.words);
         self.enter_process(id);
         let mut dblock = start(&launch.words);
         let rng = AcquireRng::with_seed(id as u128 + 1);

@@ -1,0 +1,133 @@
+//! Writes the scripts that `tests/simulate real` replays with the real program.
+
+use std::collections::BTreeMap;
+
+use super::log::{Log, Run, RunEnd, Start, Starter};
+use super::scenario::{Event, Scenario, Version, host_name};
+use super::scheduler::DAY;
+use super::script::{Fact, Fate, Host, Job, JobEnd, Script, Step, TTL};
+use super::{player, swarm};
+use crate::simulation::setting;
+
+#[test]
+#[ignore = "run tests/simulate real"]
+#[expect(clippy::disallowed_methods, reason = "a setting of the test")]
+fn write_scripts_for_real_hosts() {
+    let path = std::env::var_os("DBLOCK_TEST_SCRIPTS").expect("tests/simulate names a file");
+    let (first, count) = (setting("SEED", 0), setting("FLEETS", 20));
+    let mut scripts = Vec::new();
+    let mut passed_over = BTreeMap::<_, u32>::new();
+    for mut scenario in (first..).map(swarm::draw) {
+        if scripts.len() as u64 == count {
+            break;
+        }
+        for job in &mut scenario.jobs {
+            job.ttl = Some(TTL);
+        }
+        match obstacle(&scenario) {
+            Some(reason) => *passed_over.entry(reason).or_default() += 1,
+            None => scripts.push(script(&scenario, &player::play(&scenario))),
+        }
+    }
+    for (reason, count) in passed_over {
+        println!("seeds passed over because {reason}: {count}");
+    }
+    std::fs::write(path, serde_json::to_vec(&scripts).expect("JSON")).expect("a file");
+}
+
+/// Returns why a scenario is not replayed. It is asked before the scenario is played.
+fn obstacle(scenario: &Scenario) -> Option<&'static str> {
+    let mut events = scenario.events.iter();
+    let has_old_host = scenario.hosts.iter().any(|it| *it != Version::Current);
+    if scenario.end - scenario.begin < 3 * DAY {
+        Some("they last less than three days")
+    } else if !scenario.has_history {
+        Some("their store has no history, unlike MariaDB")
+    } else if events.any(|(_, event)| matches!(event, Event::LostReply { .. })) {
+        Some("they count writes to lose a reply, and SQL needs other writes")
+    } else if has_old_host && setting("OLD_HOSTS", 0) == 0 {
+        Some("they have an older host, and tests/compat has not built its program")
+    } else {
+        None
+    }
+}
+
+fn script(scenario: &Scenario, log: &Log) -> Script {
+    let host = |(number, version): (usize, &Version)| Host {
+        name: host_name(number),
+        release: match version {
+            Version::Current => None,
+            Version::V0_2_3 => Some("31c9890".to_owned()),
+            Version::V0_2_2 => Some("0bf6ab7".to_owned()),
+        },
+    };
+    let mut steps = vec![(scenario.begin, Step::Zone(scenario.zone.clone()))];
+    steps.extend(log.steps.iter().cloned());
+    let of_starts = log.starts.iter().map(|it| (it.life.end, it.host));
+    let of_runs = log.runs.iter().map(|it| (it.life.start, it.host));
+    let moments = of_runs.chain(of_starts);
+    steps.extend(moments.map(|(at, host)| (at, Step::Attend { host })));
+    steps.retain(|(at, _)| *at <= scenario.end);
+    steps.sort_by_key(|(at, _)| *at);
+    let dues = log.dues.iter().filter(|due| due.job == 0);
+    let mut script = Script {
+        seed: scenario.seed,
+        hosts: scenario.hosts.iter().enumerate().map(host).collect(),
+        jobs: BTreeMap::new(),
+        dues: dues.map(|due| due.at).collect(),
+        steps,
+        end: scenario.end,
+        facts: Vec::new(),
+    };
+    for job in &scenario.jobs {
+        let replayed = Job {
+            has_calendar: !job.is_interval,
+            fates: [].into(),
+        };
+        script.jobs.insert(job.key.clone(), replayed);
+    }
+    for run in &log.runs {
+        add_run(&mut script, scenario, start_of(log, run), run);
+    }
+    for sent in &log.notifications {
+        let fact = Fact::Notification {
+            event: sent.event.clone(),
+            key: sent.key.clone(),
+            severity: format!("{:?}", sent.severity).to_lowercase(),
+        };
+        script.facts.push((script.due_at(sent.at), fact));
+    }
+    script
+}
+
+fn add_run(script: &mut Script, scenario: &Scenario, start: &Start, run: &Run) {
+    let job = &scenario.jobs[run.job];
+    let after = run.life.end - run.life.start;
+    let has_timed_out = job.timeout.is_some_and(|limit| after >= limit);
+    // When a job is stopped is for the real dblock to decide.
+    let (end, fate) = match run.end {
+        RunEnd::Succeeded => (JobEnd::Succeeded, Some(Fate::Succeeds { after })),
+        RunEnd::Failed if !has_timed_out => (JobEnd::Failed, Some(Fate::Fails { after })),
+        RunEnd::Failed | RunEnd::Interrupted => (JobEnd::Stopped, Some(Fate::Lasts)),
+        RunEnd::Running => (JobEnd::Running, Some(Fate::Lasts)),
+        RunEnd::NotExecuted => (JobEnd::NotExecuted, None),
+    };
+    let states_due = !job.is_interval && run.by != Starter::OtherCommand && fate.is_some();
+    let due = if states_due {
+        run.due
+    } else {
+        script.due_at(start.life.start)
+    };
+    let (key, status) = (job.key.clone(), start.status);
+    script.jobs.get_mut(&key).expect("a job").fates.extend(fate);
+    script.facts.push((due, Fact::Run { key, end, status }));
+}
+
+fn start_of<'a>(log: &'a Log, run: &Run) -> &'a Start {
+    let could_be = |it: &&Start| {
+        let is_around = it.life.start <= run.life.start && run.life.end <= it.life.end;
+        it.has_run && (it.job, it.host, it.by) == (run.job, run.host, run.by) && is_around
+    };
+    let starts = log.starts.iter().filter(could_be);
+    starts.min_by_key(|it| it.life.end).expect("a start")
+}
