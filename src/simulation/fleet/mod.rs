@@ -11,12 +11,14 @@
 //! | `log.rs` | what happened, and what dblock said |
 //! | `oracle/` | the six rules |
 //! | `known_faults.rs` | what breaks them and is not mended yet |
+//! | `counts.rs` | fixed weeks, and the number of their messages |
 //! | `shrink.rs`, `timeline.rs`, `tally.rs` | what is printed about failures |
 //! | `script.rs`, `export.rs` | what real hosts replay, to show that the model is true |
 //!
 //! To cross a new feature with all others, add it to `scenario.rs`, `swarm.rs`, `player/events.rs`,
 //! `player/steps.rs` and `timeline.rs`.
 
+mod counts;
 mod cron;
 mod crontabs;
 mod export;

@@ -1,0 +1,93 @@
+//! How many messages a week costs. The six rules allow any number of true ones, but a person does not.
+
+use super::scenario::{AlertLine, Event, Job, Scenario, Version};
+use super::scheduler::{DAY, HOUR, MINUTE, SECOND};
+use super::{oracle, player};
+
+/// 4 January 2027, UTC.
+const MONDAY: i64 = 1_799_020_800 * SECOND;
+const WEEK: i64 = 7 * DAY;
+
+fn job(fields: &str, period: i64) -> Job {
+    Job {
+        key: "report".to_owned(),
+        fields: fields.to_owned(),
+        period,
+        length: 5 * SECOND,
+        ..Job::default()
+    }
+}
+
+/// Plays the week from [`MONDAY`] and a quiet day, and returns the number of messages.
+fn messages(job: Job, events: Vec<(i64, Event)>) -> usize {
+    let scenario = Scenario {
+        seed: 0,
+        begin: MONDAY - job.period * 5 / 2,
+        end: MONDAY + WEEK + DAY,
+        zone: "UTC".to_owned(),
+        hosts: vec![Version::Current],
+        jobs: vec![job],
+        is_script: false,
+        alert: AlertLine::AfterJobs,
+        has_metrics_line: false,
+        has_history: true,
+        follows_advice: false,
+        events,
+    };
+    let log = player::play(&scenario);
+    let broken = Vec::from_iter(oracle::judge(&scenario, &log).iter().map(|it| it.kind));
+    assert_eq!(broken, []);
+    for sent in &log.notifications {
+        println!("minute {}: {}", (sent.at - MONDAY) / MINUTE, sent.summary);
+    }
+    // The notifications of one round are one message.
+    log.notifications.chunk_by(|a, b| a.at == b.at).count()
+}
+
+/// Returns a week in which one run fails after each `pause`.
+fn failures(pause: i64) -> Vec<(i64, Event)> {
+    let length = MINUTE;
+    let moments = (0..WEEK / pause).map(|number| MONDAY + number * pause - SECOND);
+    Vec::from_iter(moments.map(|at| (at, Event::Fails { job: 0, length })))
+}
+
+#[test]
+fn a_week_of_flapping_is_one_incident_with_daily_reminders() {
+    for pause in [30 * MINUTE, HOUR, 75 * MINUTE] {
+        let count = messages(job("*/15 * * * *", 15 * MINUTE), failures(pause));
+        assert!(
+            (8..=12).contains(&count),
+            "{count} for a failure each {pause} ms"
+        );
+    }
+}
+
+#[test]
+fn a_daily_failure_within_a_long_grace_is_never_reported() {
+    let tolerant = Job {
+        grace: Some(HOUR),
+        ..job("*/15 * * * *", 15 * MINUTE)
+    };
+    assert_eq!(messages(tolerant, failures(DAY)), 0);
+}
+
+#[test]
+fn days_of_maintenance_are_two_messages() {
+    let block = Event::Block {
+        job: Some(0),
+        length: 62 * HOUR,
+        is_announced: true,
+    };
+    let events = vec![(MONDAY - MINUTE, block)];
+    assert_eq!(messages(job("0 0 * * *", DAY), events), 2);
+}
+
+#[test]
+fn a_failing_job_that_is_retired_is_two_messages() {
+    let length = 3 * HOUR;
+    let events = vec![
+        (MONDAY - MINUTE, Event::Fails { job: 0, length }),
+        (MONDAY + length - 2 * MINUTE, Event::Retire { job: 0 }),
+    ];
+    assert_eq!(messages(job("0 * * * *", HOUR), events), 2);
+}
