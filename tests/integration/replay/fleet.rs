@@ -205,7 +205,7 @@ impl Fleet<'_> {
             return;
         }
         let pids = self.starts.iter().map(|it| it.dblock.process().pid());
-        wait_until_idle(self.store.pid(), &Vec::from_iter(pids));
+        wait_until_idle(&self.store.threads, &Vec::from_iter(pids));
         for start in &mut self.starts {
             // A run that the simulation did not have is a difference, however it ends.
             let next_fate = |key: &str| {

@@ -8,17 +8,46 @@ use std::time::{Duration, Instant};
 use nix::unistd::{getpid, gettid};
 
 use crate::support::assert_in_time;
+use crate::support::process::Process;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// The folder in /proc of a thread that is awake, or has just ended.
 struct Awake(PathBuf);
 
+/// The threads of a server that serve its clients.
+pub(super) struct ServerThreads {
+    pid: i32,
+    /// These are not watched. If the clock stops just before a timer, its thread never rests.
+    background: Vec<Process>,
+}
+
+impl ServerThreads {
+    /// Each later connection must get a new thread.
+    pub(super) fn from_now_on(pid: i32) -> Self {
+        let threads = threads_of(pid).unwrap_or_default();
+        let mut background = Vec::from_iter(threads.iter().filter_map(|it| identify(it)));
+        // The main thread accepts connections.
+        background.retain(|thread| thread.pid() != pid);
+        Self { pid, background }
+    }
+
+    fn list(&self) -> Result<Vec<PathBuf>, Awake> {
+        let mut threads = threads_of(self.pid)?;
+        threads.retain(|thread| identify(thread).is_none_or(|it| !self.background.contains(&it)));
+        Ok(threads)
+    }
+}
+
+fn identify(thread: &Path) -> Option<Process> {
+    Process::of(thread.file_name()?.to_str()?.parse().ok()?)
+}
+
 /// Waits until the server, the starts with their descendants, and the test's other threads are asleep.
 ///
 /// One look is not enough: a thread that comes late in it may have woken an early one. So each must
 /// also have slept from one look to the next.
-pub(super) fn wait_until_idle(server: i32, starts: &[i32]) {
+pub(super) fn wait_until_idle(server: &ServerThreads, starts: &[i32]) {
     let began = Instant::now();
     let mut previous = Vec::new();
     loop {
@@ -38,7 +67,7 @@ pub(super) fn wait_until_idle(server: i32, starts: &[i32]) {
 }
 
 /// Returns how often each thread has left the processor. The fields are in proc_pid_status(5).
-fn look_at_all(server: i32, starts: &[i32]) -> Result<Vec<String>, Awake> {
+fn look_at_all(server: &ServerThreads, starts: &[i32]) -> Result<Vec<String>, Awake> {
     let mut threads = Vec::new();
     let mut pids = starts.to_vec();
     while let Some(pid) = pids.pop() {
@@ -48,7 +77,7 @@ fn look_at_all(server: i32, starts: &[i32]) -> Result<Vec<String>, Awake> {
             threads.push(thread);
         }
     }
-    threads.extend(threads_of(server)?);
+    threads.extend(server.list()?);
     let own = gettid().to_string();
     let others = threads_of(getpid().as_raw())?.into_iter();
     threads.extend(others.filter(|thread| !thread.ends_with(&own)));

@@ -2,6 +2,7 @@
 
 use mysql::Conn;
 
+use super::idle::ServerThreads;
 use crate::support::database::Database;
 use crate::support::faketime::FalseClock;
 use crate::support::proxy::Proxy;
@@ -19,6 +20,7 @@ pub(super) struct Store<'a> {
     database: Database<'a>,
     clock: &'a FalseClock,
     administrator: Conn,
+    pub(super) threads: ServerThreads,
     /// Each gives the server a new address. The old ones stay, so that no port is used twice.
     proxies: Vec<Proxy>,
 }
@@ -27,10 +29,12 @@ impl<'a> Store<'a> {
     pub(super) fn new(server: &'a Server, clock: &'a FalseClock, now: i64) -> Self {
         clock.stop_at_ms(now);
         // The replay before may have ended in an outage.
-        server.execute("SET GLOBAL read_only=0");
+        server.execute("SET GLOBAL read_only=0, GLOBAL thread_cache_size=0");
+        server.execute("FLUSH THREADS");
         let database = Database::new(server);
         Self {
             administrator: database.connect(),
+            threads: ServerThreads::from_now_on(server.process().pid()),
             database,
             clock,
             proxies: Vec::new(),
@@ -45,10 +49,6 @@ impl<'a> Store<'a> {
         let own = self.database.server().port();
         self.database
             .url_at(self.proxies.last().map_or(own, Proxy::port))
-    }
-
-    pub(super) fn pid(&self) -> i32 {
-        self.database.server().process().pid()
     }
 
     pub(super) fn set_time(&self, now: i64) {
