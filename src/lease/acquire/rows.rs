@@ -51,9 +51,9 @@ impl Acquisition {
         let is_closed = obstacles.iter().any(|row| closes_key(row, &terms));
         let empty_slot = self.rng.free_slot(&self.wanted, &obstacles);
         let free_slot = if is_closed { None } else { empty_slot };
-        // The next attempt removes what an earlier one has left.
+        // The next attempt removes what an earlier one has left. Until then, no waiter can get that slot.
         let is_in_own_way = obstacles.iter().any(|row| self.stray_rows.is_own(row));
-        let must_yield = others_first && !self.is_over(now) && intent.is_none();
+        let must_yield = others_first && !self.is_over(now) && intent.is_none() && !is_in_own_way;
         if (free_slot.is_some() || is_in_own_way) && !must_yield {
             return self.try_again(free_slot, expired, obstacles, now);
         }

@@ -207,6 +207,17 @@ fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
 }
 
 #[test]
+fn the_row_of_a_lost_answer_is_removed_although_others_wait_for_it() {
+    let (mut machine, lost) = begin(WaitLimit::Forever);
+    machine.answer(at(0), lost_reply(), at(5));
+    let now = machine.wake_at().expect("a moment");
+    assert!(request(machine.timer(now)).yields);
+    let own = Reply::Acquired(Ok(Acquired::Queued(vec![row(&lost.owner, SECOND)])));
+    let next = request(machine.answer(now, own, now));
+    assert_eq!((next.former, next.yields), (vec![lost.owner], false));
+}
+
+#[test]
 fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
     let (mut machine, _) = begin(WaitLimit::For(SECOND));
     let lost = request(machine.answer(at(0), busy(Duration::ZERO), at(0)));
