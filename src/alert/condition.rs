@@ -8,7 +8,7 @@ use super::memory::Causes;
 use super::notification::Problem;
 use crate::health::{AlertSeverity, Alerting, Facts, Overview, Trouble};
 use crate::lock::{Holder, Key};
-use crate::schedule::{ScheduleState, is_usual};
+use crate::schedule::is_usual;
 
 const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 
@@ -66,11 +66,13 @@ impl KeyCondition {
             problem.severity = AlertSeverity::Critical;
             return Self::FailedAndPaused(problem);
         }
-        let restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
+        let mut restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
             Some(outage) => outage.restate(diagnosis, facts),
             None => diagnosis.clone(),
         };
+        restated.is_warning |= kind == Trouble::Stuck
+            && (causes.restore).is_some_and(|it| it.has_taken_grace_of_stuck_run(facts));
         Self::Firing(Problem {
             output: overview.output_for(key, diagnosis).cloned(),
             ..Problem::new(restated)
@@ -94,10 +96,9 @@ impl KeyCondition {
         if !facts.is_held() || is_running_service(facts) {
             return Self::Well;
         }
-        let is_due = |schedule: &ScheduleState| schedule.job.due_at() <= schedule.job.now;
         if facts.has_failed() {
             Self::Undecided
-        } else if facts.schedule.is_some_and(is_due) {
+        } else if facts.is_due() {
             Self::Running
         } else {
             Self::Well

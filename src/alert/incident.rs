@@ -9,7 +9,7 @@ use super::legacy;
 use super::memory::Causes;
 use super::notification::{Notification, Problem};
 use super::sent::Sent;
-use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Trouble};
+use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Symptom, Trouble};
 use crate::records::{LedgerEntry, SentAs};
 use crate::system::moment::StoreTime;
 
@@ -54,7 +54,8 @@ impl Incident<'_> {
             (_, Firing(new) | Restored(new)) if is_unconfirmed => self.notify(new),
 
             // Trouble goes on.
-            (Sent::Warning(_) | Sent::Restore(_), Firing(new)) if new.is_critical() => self.notify(new),
+            (Sent::Warning(_) | Sent::Restore(_) | Sent::Firing(Some(Trouble::Mismatch)), Firing(new))
+                if new.is_critical() => self.notify(new),
             (_, Firing(new)) if !self.is_other_kind(&new) => self.remind_if_due(new),
             (_, Firing(new)) if Some(new.severity) > sent.severity() => self.notify(new),
             (_, Firing(new)) if flapping::alternates(entry, new.kind(), now) => self.remind_if_due(new),
@@ -79,7 +80,10 @@ impl Incident<'_> {
 
             // Trouble is over, or may be.
             (_, Running | Well) if legacy::would_contradict_recovery(sent, facts) => {}
-            (_, Running) if facts.success().is_none_or(|run| run.at < entry.sent_at()) => {}
+            (_, Running) if !self.has_succeeded_since() => {}
+            // New times, a longer grace or `gc` may leave a job that is merely due.
+            (_, Well) if sent.kind().is_some_and(|kind| kind.policy().symptom != Symptom::Other)
+                && facts.is_due() && !self.has_succeeded_since() && !self.is_closed() => {}
             (Sent::Nothing, Running | Well) => self.send_unconfirmed_incident(),
             // A run in progress has no result yet. But if `alert` and the job always start together,
             // no round sees anything else, and the incident needs an end. A new gap proves a success.
@@ -96,6 +100,12 @@ impl Incident<'_> {
         sent.kind() != Some(new.kind())
             && new.kind().policy().alerting != Alerting::IfOverdue
             && !legacy::would_contradict_change(sent, self.facts)
+    }
+
+    /// Returns whether a run has succeeded since the last message.
+    fn has_succeeded_since(&self) -> bool {
+        let success = self.facts.success();
+        success.is_some_and(|run| run.at >= self.entry.sent_at())
     }
 
     /// Returns whether an idle job is next due in more than a day.

@@ -268,3 +268,28 @@ fn a_due_time_that_resolve_has_left_open_is_an_alarm_that_no_earlier_version_end
     let paused = format!("{OVERDUE}, paused 1h");
     assert_eq!(Recipient::default().after(5, &paused), "");
 }
+
+#[test]
+fn a_job_has_not_recovered_while_it_is_merely_due() {
+    let mut recipient = Recipient {
+        // Ten minutes before the moment from which the events count back.
+        minute: 1_800_000_000 / 60 - 10,
+        ..Recipient::default()
+    };
+    assert_eq!(recipient.after(5, "daily, ok 40h"), "NOT TRIED Critical");
+    assert_eq!(recipient.after(5, "daily, ok 25h"), "");
+    assert_eq!(
+        recipient.after(5, "daily, ok 1m"),
+        "recovered from NOT TRIED"
+    );
+}
+
+#[test]
+fn a_late_job_is_critical_although_a_mismatch_has_been_sent() {
+    let mut recipient = Recipient::default();
+    recipient.entry.open("MISMATCH", StoreTime::EPOCH);
+    assert_eq!(
+        recipient.after(5, "daily, ok 3d, refused 1h"),
+        "LATE Critical"
+    );
+}

@@ -83,6 +83,12 @@ impl<'a> Facts<'a> {
         self.rows.iter().any(|row| row.state.is_live())
     }
 
+    /// Returns whether the job has a due time that has come, and has had no success.
+    pub(crate) fn is_due(&self) -> bool {
+        self.schedule
+            .is_some_and(|state| state.job.due_at() <= state.job.now)
+    }
+
     pub(crate) fn is_overdue(&self) -> bool {
         self.schedule.is_some_and(|state| state.job.is_overdue())
     }

@@ -30,11 +30,13 @@ impl CheckIn {
         let answer = state.record(self.stage, decision, holders);
 
         // A job is expected from its first start on. The exception is a key that has no schedule
-        // but a success which still counts, as after `retire`. A new schedule would not know of
-        // that success, and would soon call the job overdue.
+        // but a run which still counts, as after `retire`. A new schedule would not know of
+        // its success, and would soon call the job overdue.
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
+        let has_had_its_run =
+            is_done || matches!(answer.skip_reason, Some(SkipReason::AlreadyStarted { .. }));
         // A start that was waiting when its job was retired brings the job back only by running it.
-        if is_unknown_job && !is_done && is_arriving_or_running {
+        if is_unknown_job && !has_had_its_run && is_arriving_or_running {
             row.clone().write(rows);
             state.job.records.follow_line_of(&answer.due);
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.due) {
@@ -77,6 +79,7 @@ impl ScheduleState {
         }
 
         self.follow_block(&holders);
+        self.extend_maintenance_to(&due, &holders);
         self.follow_hang(&holders);
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
         let is_blocked = holders.iter().any(|row| row.state == State::Blocked);
@@ -180,6 +183,21 @@ mod tests {
         key.arrive(&hourly(120));
         crate::records::retire(&mut key.rows);
         key.check_in(&hourly(120), Stage::Refused, 150);
+        assert!(ScheduleRow::read(&key.rows).is_none());
+    }
+
+    #[test]
+    fn a_start_that_at_most_once_refuses_does_not_bring_a_retired_job_back() {
+        let once = |minute| {
+            let mut due = hourly(minute);
+            due.policy.at_most_once = true;
+            due
+        };
+        let mut key = TestKey::default();
+        key.run(&once(60), 0);
+        crate::records::retire(&mut key.rows);
+        let skip_reason = key.arrive(&once(62)).skip_reason;
+        assert!(skip_reason.is_some_and(|it| it.is_out_of_tries()));
         assert!(ScheduleRow::read(&key.rows).is_none());
     }
 

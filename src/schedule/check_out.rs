@@ -94,6 +94,10 @@ impl ScheduledJob {
     }
 
     fn finish_run(&mut self, entry: &Entry, due: &Due) {
+        // Only the record of its beginning shows an interruption, and `retire` may have removed that.
+        if due.course == Course::Interrupted && self.records.last_run().is_none() {
+            self.begin_run(&mut due.clone(), entry.grant.token);
+        }
         self.open_due_time(due);
         let (records, is_manual) = (&mut self.records, due.trigger.is_manual());
         records.finish_run(
@@ -214,5 +218,19 @@ mod tests {
         assert_eq!(failures(&key), 1);
         key.run(&hourly(60), 3);
         assert!(!key.state(61).job.has_recorded_interruption());
+    }
+
+    #[test]
+    fn a_run_that_is_stopped_after_its_job_was_retired_is_interrupted_too() {
+        let (mut key, mut due) = (TestKey::default(), hourly(60));
+        key.check_in(
+            &due,
+            crate::schedule::Stage::Granted(lease(1, 0).grant.token),
+            60,
+        );
+        crate::records::retire(&mut key.rows);
+        due.course = Course::Interrupted;
+        key.check_out(&lease(1, 1), 76, &due, 61);
+        assert!(key.state(62).job.has_recorded_interruption());
     }
 }

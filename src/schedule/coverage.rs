@@ -72,6 +72,13 @@ impl ScheduleState {
         let mut line =
             ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next);
         line.alternates = known.iter().any(is_back_in_time);
+        // A line that was only declared may count from a due time that the last success has covered.
+        let mut started = self.job.records.due_times().iter();
+        if !started.any(|record| record.stamp.at == next)
+            && let Some(success) = self.job.last_success_before(due)
+        {
+            line.follow_until(success, |_| true);
+        }
         Some(line)
     }
 

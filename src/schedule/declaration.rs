@@ -278,4 +278,14 @@ mod tests {
         started_elsewhere.arrive(&start("web-2", "report", 120));
         assert!(!is_private(&started_elsewhere));
     }
+
+    #[test]
+    fn a_line_that_is_declared_while_its_job_is_overdue_misses_nothing_that_has_run() {
+        const MOVED: &str = "20 * * * *";
+        let mut key = TestKey::with_successes(&[60]);
+        declare_on(&mut key, "web-1", &format!("CRON_TZ=UTC {MOVED}"), 144);
+        key.run(&hourly(150), 0);
+        key.run(&fixtures::start_of_line("web-1", MOVED, 200), 0);
+        assert_eq!(key.state(201).missed(), None);
+    }
 }

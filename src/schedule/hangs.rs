@@ -1,17 +1,20 @@
-//! A run that hangs turns away every start on every host. One of them says so to cron, once a day.
+//! A run that hangs, or a block without an end, turns away every start on every host. One of them says so
+//! to cron, once a day.
 //! The same record lets one start say that an interrupted run is not started again.
 
 use super::decision::due::Due;
 use super::decision::progress::renewing_run;
 use super::state::ScheduleState;
-use crate::lock::{Holder, Token};
+use crate::lock::{Holder, State, Token};
 
 impl ScheduleState {
-    /// Forgets the report of a run that has finished, or that another has followed.
+    /// Forgets the report of a block that has gone, and of a run that has finished or that another has followed.
     pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
         let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
         self.coverage.forget_run_report(|run| {
-            let mut leases = holders.iter().filter(|row| row.state.is_live());
+            let mut leases = holders
+                .iter()
+                .filter(|row| row.state.is_live() || row.state == State::Blocked);
             interrupted != Some(run) && !leases.any(|row| row.grant.token == run)
         });
     }
@@ -31,7 +34,7 @@ impl ScheduleState {
         run.is_some_and(|run| self.reports(Some(run.token), due))
     }
 
-    fn reports(&mut self, run: Option<Token>, due: &Due) -> bool {
+    pub(super) fn reports(&mut self, run: Option<Token>, due: &Due) -> bool {
         let has_expired = |reported| due.is_a_day_after(reported);
         self.coverage
             .claim_run_report(run, due.identity.id, due.started, has_expired)

@@ -7,7 +7,7 @@
 use super::decision::due::{Due, MINUTE, distance};
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Now};
+use crate::lock::{Holder, Now, State};
 use crate::records::coverage::Maintenance;
 use crate::system::moment::StoreTime;
 
@@ -23,6 +23,27 @@ impl ScheduleState {
     pub(super) fn follow_block(&mut self, holders: &[Holder]) {
         self.coverage
             .set_maintenance(self.maintenance_after(holders));
+    }
+
+    /// A scheduler may start a job late, within its grace. A block that turns its first start away has
+    /// then covered a due time that lies before it.
+    pub(super) fn extend_maintenance_to(&mut self, due: &Due, holders: &[Holder]) {
+        let record = self.job.records.record(due);
+        let is_first_start = record.is_some_and(|it| it.started() == due.started)
+            && self.job.records.run_for(due).is_none();
+        let due_at = due.at.taken_as_store_time();
+        if let Some(mut maintenance) = self.coverage.maintenance()
+            && maintenance.from >= due_at + MINUTE
+            && maintenance.from <= due.started.taken_as_store_time()
+            && holders.iter().any(Holder::is_maintenance)
+            && is_first_start
+            && due.is_on_time()
+            && !due.trigger.is_manual()
+            && self.job.failed_at() < Some(due_at)
+        {
+            maintenance.from = due_at;
+            self.coverage.set_maintenance(Some(maintenance));
+        }
     }
 
     fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
@@ -58,10 +79,15 @@ impl ScheduleState {
     }
 
     /// Returns whether another start has reported the block that makes this one give up. If none
-    /// has, this one is recorded as doing so.
+    /// has, this one is recorded as doing so. A block without an end is reported again each day.
     pub(super) fn has_reported_block(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        holders.iter().any(Holder::is_maintenance)
-            && !self.coverage.claim_maintenance_report(due.identity.id)
+        match holders.iter().find(|row| row.state == State::Blocked) {
+            Some(block) if block.is_maintenance() => {
+                !self.coverage.claim_maintenance_report(due.identity.id)
+            }
+            Some(block) => !self.reports(Some(block.grant.token), due),
+            None => false,
+        }
     }
 
     /// Returns the end of the maintenance that has left the job overdue, as long as the job has had
@@ -136,8 +162,18 @@ mod tests {
         assert_eq!(silent, [false, false, true, true]);
         block(&mut key, 200, Some(200));
         assert_eq!([240, 300].map(|at| is_silent(&mut key, at)), [false, true]);
-        block(&mut key, 310, None);
-        assert_eq!([360, 420].map(|at| is_silent(&mut key, at)), [false; 2]);
+    }
+
+    #[test]
+    fn a_block_without_an_end_is_reported_once_a_day_and_the_next_one_at_once() {
+        let mut key = TestKey::with_successes(&[60]);
+        block(&mut key, 70, None);
+        let hours = (2..60).filter(|hour| !is_silent(&mut key, hour * 60));
+        assert_eq!(Vec::from_iter(hours), [2, 26, 50]);
+        rules::unblock(&mut key.rows, now(3590));
+        key.run(&hourly(3600), 0);
+        block(&mut key, 3610, None);
+        assert!(!is_silent(&mut key, 3660));
     }
 
     #[test]
@@ -223,5 +259,22 @@ mod tests {
         key.run(&hurried, 0);
         let put_off = [125, 126].map(|end| key.state(70).put_off_until(at(end), false));
         assert_eq!(put_off, [Some(at(120)), None]);
+    }
+
+    #[test]
+    fn a_block_covers_a_due_time_whose_late_first_start_it_turns_away() {
+        let kind = |starts: &[u32]| {
+            let mut key = TestKey::with_successes(&[60]);
+            block(&mut key, 125, Some(40));
+            note_block(&mut key.rows, now(125));
+            for minute in starts {
+                key.arrive(&hourly(*minute));
+            }
+            key.run(&hourly(180), 0);
+            key.state(180).kind_of_gaps_after(StoreTime::EPOCH)
+        };
+        assert_eq!(kind(&[130]), MissKind::Planned);
+        assert_eq!(kind(&[]), MissKind::Lost);
+        assert_eq!(kind(&[140]), MissKind::Lost, "that is past the grace");
     }
 }

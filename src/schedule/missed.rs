@@ -41,12 +41,13 @@ impl ScheduleState {
     /// have it within a gap after the due time `known`.
     pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
         let job = &self.job;
-        if job
-            .records
-            .resolution
-            .as_ref()
-            .is_some_and(|it| it.at >= at)
-        {
+        // A resolution leaves a due time open that is within its grace, which may be that of the success.
+        let resolution = job.records.resolution.as_ref();
+        if resolution.is_some_and(|it| it.at >= at) && job.due_at() > at {
+            return false;
+        }
+        // The job has become known anew since then, as after `retire`.
+        if !job.records.was_ever_settled() && job.since() > at {
             return false;
         }
         // The servers of a quorum each have their own clock.
@@ -108,13 +109,26 @@ impl ScheduleState {
         };
         let has_begun = self.job.host_of_only_run_in(gap).is_some();
         if self.job.tolerates_failure(first)
-            && !self.job.is_past_grace(first, self.job.next_due(last))
+            && !self.job.is_past_grace(first, self.start_of_run_after(last))
         {
             MissKind::Harmless
         } else if self.is_maintenance(first, last) && !has_begun {
             MissKind::Planned
         } else {
             MissKind::Lost
+        }
+    }
+
+    /// Returns when the run began that has ended a gap. Only the last success shows that it has had to
+    /// wait for longer than a minute, so an earlier one counts from its due time.
+    fn start_of_run_after(&self, last_miss: StoreTime) -> StoreTime {
+        let job = &self.job;
+        let due = job.next_due(last_miss);
+        let began = job.since() - job.records.last_duration().unwrap_or_default() - MINUTE;
+        if began + MINUTE * 2 < job.next_due(due) {
+            due.max(began)
+        } else {
+            due
         }
     }
 
@@ -199,7 +213,7 @@ mod tests {
     use super::*;
     use crate::records::mark_gap_notified;
     use crate::schedule::check_out::note_unscheduled;
-    use crate::schedule::fixtures::{TestKey, at, exited, interval, lease, now};
+    use crate::schedule::fixtures::{TestKey, at, exited, hourly, interval, lease, now};
 
     #[test]
     fn successes_in_a_row_leave_no_gap() {
@@ -288,7 +302,7 @@ mod tests {
     #[test]
     fn a_run_that_dies_during_a_block_is_lost_and_not_planned() {
         use crate::lock::{Claimant, Token, rules};
-        use crate::schedule::fixtures::{hourly, key_name};
+        use crate::schedule::fixtures::key_name;
         use crate::schedule::{Stage, note_block};
 
         let kind = |has_begun, is_scheduled| {
@@ -311,5 +325,47 @@ mod tests {
             assert_eq!(kind(false, is_scheduled), MissKind::Planned);
             assert_eq!(kind(true, is_scheduled), MissKind::Lost);
         }
+    }
+
+    #[test]
+    fn a_success_stays_lost_until_its_own_due_time_is_resolved() {
+        let is_lost = |resolved_at| {
+            let mut key = TestKey::with_successes(&[60]);
+            crate::schedule::resolve(&mut key.rows, "ann", "done", now(resolved_at))
+                .expect("no run");
+            key.state(200).has_lost_success(at(181), at(0))
+        };
+        assert_eq!([185, 199].map(is_lost), [true, false]);
+    }
+
+    #[test]
+    fn a_job_that_comes_back_after_it_was_retired_has_lost_no_success() {
+        let mut key = TestKey::with_successes(&[60]);
+        crate::records::retire(&mut key.rows);
+        key.arrive(&hourly(120));
+        assert!(!key.state(121).has_lost_success(at(60), at(0)));
+        assert!(key.state(200).has_lost_success(at(180), at(0)));
+    }
+
+    #[test]
+    fn a_long_grace_excuses_a_gap_only_if_the_next_run_begins_within_it() {
+        let kind = |success| {
+            let mut key = TestKey::default();
+            for minute in [60, success] {
+                let mut due = hourly(minute);
+                due.policy.grace = Some(120 * MINUTE);
+                key.run(&due, 0);
+            }
+            key.state(success).kind_of_gaps_after(StoreTime::EPOCH)
+        };
+        assert_eq!([240, 260].map(kind), [MissKind::Harmless, MissKind::Lost]);
+    }
+
+    #[test]
+    fn a_first_run_on_a_host_whose_clock_is_a_little_ahead_leaves_no_gap() {
+        let mut key = TestKey::default();
+        key.check_in(&hourly(120), crate::schedule::Stage::Arriving, 114);
+        key.check_out(&lease(1, 0), 0, &hourly(120), 114);
+        assert_eq!(key.state(115).missed(), None);
     }
 }

@@ -106,6 +106,13 @@ impl Restore<'_> {
             && !facts.has_missed_its_chance_after(self.noticed)
     }
 
+    /// Returns whether a slow run would be within its grace, if the store still had the success before it.
+    pub(in crate::alert) fn has_taken_grace_of_stuck_run(&self, facts: Facts<'_>) -> bool {
+        let run = facts.stuck_run().zip(facts.schedule);
+        run.is_some_and(|(run, state)| state.job.is_within_grace(run))
+            && self.inhibits(Trouble::Late, facts)
+    }
+
     /// Returns the warning. It keeps the `kind` that every other host gives the trouble.
     pub(in crate::alert) fn diagnosis(&self, kind: Trouble, facts: Facts<'_>) -> Diagnosis {
         let mut headline = self.describe(facts);

@@ -5,13 +5,18 @@ use std::time::Duration;
 use super::calendar::Calendar;
 use super::due::{Due, MINUTE, default_grace};
 use super::job::ScheduledJob;
-use crate::lock::to_millis;
+use crate::lock::{Holder, to_millis};
 use crate::system::moment::{Clock, Moment, StoreTime};
 
 impl ScheduledJob {
     /// Returns whether the job is overdue.
     pub(crate) fn is_overdue(&self) -> bool {
         self.late().is_some()
+    }
+
+    /// Returns whether the job would be overdue even if its starts could be later by `allowance`.
+    pub(crate) fn is_overdue_despite(&self, allowance: Duration) -> bool {
+        self.is_overdue() && self.is_past_grace(self.due_at(), self.now - allowance)
     }
 
     /// Returns the time since the job was due, if it is overdue.
@@ -90,15 +95,32 @@ impl ScheduledJob {
 
     fn calendar_due_at(&self, calendar: &Calendar) -> StoreTime {
         if !self.records.was_ever_settled() {
-            return self.every().due_time_of(self.since());
+            return self.due_time_of_first_start(calendar);
         }
         let first_due = calendar.next(self.since());
         let first = Due::starting_at(self.every(), first_due.taken_as_host_time());
         // A host with a fast clock may finish before the job is due by the store's.
         let tried = self.records.last_tried_due();
-        let is_done = tried.is_some_and(|it| it.is_settled && first.matches(it.stamp));
+        // After the next run, only the due time of the last success is left to show that.
+        let was_last_success = self
+            .records
+            .last_successful_dues()
+            .contains(&Some(first.at))
+            && first_due.since(self.since()) <= default_grace(first.spacing());
+        let is_done =
+            was_last_success || tried.is_some_and(|it| it.is_settled && first.matches(it.stamp));
         let due_at = if is_done { first.next } else { first.at };
         due_at.taken_as_store_time()
+    }
+
+    /// The job has become known by the store's clock, and a host with a fast one starts it before it is due.
+    fn due_time_of_first_start(&self, calendar: &Calendar) -> StoreTime {
+        let due = self.every().due_time_of(self.since());
+        let next = calendar.next(due);
+        let first = self.records.due_times().first();
+        let was_early = first.is_some_and(|it| it.stamp.at.taken_as_store_time() == next)
+            && next.since(self.since()) <= default_grace(next.since(due));
+        if was_early { next } else { due }
     }
 
     /// Returns the last due time up to `moment`, unless it has had a success.
@@ -136,9 +158,15 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether the job is due, and its grace has not yet passed.
-    pub(crate) fn is_within_grace(&self) -> bool {
-        let due = self.due_at();
+    /// Returns whether a run is for a due time whose grace has not yet passed. The scheduler may start it
+    /// before the store expects that, as with an interval when the clocks change.
+    pub(crate) fn is_within_grace(&self, run: &Holder) -> bool {
+        let due = match self.records.last_run() {
+            Some(it) if it.token == run.grant.token && !it.is_manual => {
+                it.due.taken_as_store_time().min(self.now - run.held)
+            }
+            _ => self.due_at(),
+        };
         due <= self.now + MINUTE && !self.is_past_grace(due, self.now)
     }
 
@@ -179,6 +207,8 @@ impl ScheduledJob {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lock::Token;
+    use crate::schedule::Stage;
     use crate::schedule::fixtures::{TestKey, at, hourly, interval, lease};
 
     #[test]
@@ -213,5 +243,28 @@ mod tests {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 1), 0, &hourly(60), 56);
         assert!(!key.state(119).job.is_overdue());
+        key.check_out(&lease(2, 1), 3, &hourly(120), 116);
+        assert_eq!(key.state(119).job.due_at(), at(120));
+    }
+
+    #[test]
+    fn a_run_that_the_scheduler_starts_early_has_its_grace_too() {
+        let mut key = TestKey::default();
+        key.run(&interval(60), 0);
+        key.check_in(&interval(110), Stage::Granted(Token(2)), 110);
+        let is_within = |token, held| {
+            let job = key.state(110 + held).job;
+            job.is_within_grace(&lease(token, held))
+        };
+        assert!(is_within(2, 5));
+        assert!(!is_within(2, 16));
+        assert!(!is_within(3, 5), "that is another command");
+    }
+
+    #[test]
+    fn an_allowance_comes_on_top_of_the_grace() {
+        let key = TestKey::with_successes(&[60]);
+        let is_overdue = |minute| key.state(minute).job.is_overdue_despite(30 * MINUTE);
+        assert_eq!([165, 166].map(is_overdue), [false, true]);
     }
 }
