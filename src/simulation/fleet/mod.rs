@@ -10,7 +10,6 @@
 //! | `player/` | plays either in virtual time |
 //! | `log.rs` | what happened, and what dblock said |
 //! | `oracle/` | the six rules |
-//! | `known_faults.rs` | what breaks them and is not mended yet |
 //! | `counts.rs` | fixed weeks, and the number of their messages |
 //! | `shrink.rs`, `timeline.rs`, `tally.rs` | what is printed about failures |
 //! | `script.rs`, `export.rs` | what real hosts replay, to show that the model is true |
@@ -22,7 +21,6 @@ mod counts;
 mod cron;
 mod crontabs;
 mod export;
-mod known_faults;
 mod log;
 mod oracle;
 mod player;
@@ -54,10 +52,7 @@ fn fleets_keep_the_six_rules() {
         let scenario = swarm::draw(seed);
         let log = player::play(&scenario);
         for violation in oracle::judge(&scenario, &log) {
-            let seeds = match known_faults::find(&scenario, &log, &violation) {
-                Some(fault) => tally.known_faults.entry(fault).or_default(),
-                None => tally.failures.entry(violation.kind).or_default(),
-            };
+            let seeds = tally.failures.entry(violation.kind).or_default();
             seeds.push(seed);
             seeds.dedup();
         }
@@ -102,8 +97,7 @@ fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
 fn explain(seed: u64, kind: Kind) -> String {
     let find = |scenario: &Scenario| {
         let log = player::play(scenario);
-        let is_wanted =
-            |it: &Violation| it.kind == kind && known_faults::find(scenario, &log, it).is_none();
+        let is_wanted = |it: &Violation| it.kind == kind;
         let violation = oracle::judge(scenario, &log).into_iter().find(is_wanted)?;
         Some((log, violation))
     };

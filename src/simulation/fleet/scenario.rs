@@ -175,6 +175,17 @@ pub(super) enum PowerOff {
     Crash,
 }
 
+impl Scenario {
+    /// Returns how far the clock that is wrong by now is ahead, or 0.
+    pub(super) fn clock_lead(&self, now: i64) -> i64 {
+        let lead = |(at, event): &(i64, Event)| match event {
+            Event::WrongClock { by, .. } if *at <= now => Some(*by),
+            _ => None,
+        };
+        self.events.iter().find_map(lead).unwrap_or(0)
+    }
+}
+
 impl Event {
     pub(super) fn job(&self) -> Option<usize> {
         match *self {

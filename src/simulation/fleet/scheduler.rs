@@ -41,6 +41,7 @@ pub(super) fn ticks(
         1
     };
     let minutes = Vec::from_iter((0..60).filter(|minute| matches(minutes, 0, *minute)));
+    let offset = |at| zone.to_offset(Timestamp::from_millisecond(at).expect("a time"));
     let mut times = Vec::new();
     // All zones of the stories are whole hours from UTC.
     for hour in (span.start / HOUR..=span.end / HOUR).map(|number| number * HOUR) {
@@ -52,11 +53,21 @@ pub(super) fn ticks(
         } else {
             day || weekday
         };
+        // Vixie's cron makes up at once for a fixed time that daylight saving time has left out.
+        let has_jumped = offset(hour) > offset(hour - HOUR) && !hours.starts_with('*');
+        if is_day
+            && dialect == CronDialect::Vixie
+            && has_jumped
+            && matches(hours, 0, local.hour() - 1)
+        {
+            times.push(hour);
+        }
         if is_day && matches(hours, 0, local.hour()) {
             times.extend(minutes.iter().map(|at| hour + i64::from(*at) * MINUTE));
         }
     }
     times.retain(|at| span.contains(at));
+    times.dedup();
     times
 }
 

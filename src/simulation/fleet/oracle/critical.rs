@@ -1,6 +1,8 @@
 //! Rule 3: a job that stays failed, hung or unstarted is critical by the first alert round after the
 //! manual's limit. Nothing else is.
 
+use std::ops::Range;
+
 use super::truth::{TTL, Truth};
 use super::verdict::Verdict;
 use crate::simulation::fleet::cron::DueTime;
@@ -34,7 +36,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
 
 /// Returns why the job has to be critical at a moment.
 fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
-    let period = truth.job.period;
+    let (period, lag) = (truth.job.period, -truth.scenario.clock_lead(now));
     // dblock-run(1): "until any run of the key succeeds". An interval counts from the end of that run.
     let is_open = |due: &&&DueTime| {
         let from = if truth.job.is_interval || due.follows_edit {
@@ -47,7 +49,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     let mut overdue = truth
         .dues
         .iter()
-        .filter(|due| due.at + due.grace + MINUTE < now)
+        .filter(|due| due.at + due.grace + MINUTE < now && truth.is_expected(due, now))
         .filter(is_open);
     let is_excused = |due: &DueTime| {
         // dblock-alert(1): "The due times that the job misses because of the block do not count as trouble."
@@ -55,11 +57,17 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             // dblock-alert(1): after an outage, a job "gets time to recover: until its next due time and
             // grace, if that is within an hour, or else an hour if its hosts may still be waiting".
             || truth.has_outage_in(now - HOUR - due.grace.min(HOUR) - 10 * MINUTE..now)
-            // Not in the manual: a host that was off takes the outage to have lasted until its `store-up`.
-            || truth.log.notifications.iter().any(|it| it.event == "store-up" && (now - HOUR - due.grace.min(HOUR)..=now).contains(&it.at))
+            // Not in the manual of 0.2.3: a host that was off cannot know when the outage ended, so that time
+            // counts from its own `store-up`.
+            || have_all_sent_store_up_in(truth, now - HOUR - due.grace.min(HOUR)..now)
             // dblock-alert(1): after a restore, it "becomes critical if the job then fails, or misses its
             // next due time".
             || truth.has_restore_in(due.at - MINUTE..now)
+            // Not in the manual of 0.2.3: a restored store does not show when it was restored, nor what ran
+            // before that. So "then" counts from a host's first look at it.
+            || (truth.notices_restore_in(due.at - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
+            // dblock-alert(1): it is a warning if "The job runs, but has a MISMATCH", as under a slow clock.
+            || (lag > 0 && now < due.at + due.grace + MINUTE + lag && has_mismatch(truth, now))
             // jobs.md: a declaration "records the new schedule in the store, so the job does not become
             // overdue at its old time".
             || truth.dues.iter().any(|it| it.follows_edit && it.at > due.at && it.at - 2 * period < now)
@@ -79,17 +87,46 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     }
 }
 
+/// Asks of the hosts that look at the end of the span.
+fn have_all_sent_store_up_in(truth: &Truth<'_>, span: Range<i64>) -> bool {
+    let mut rounds = truth.log.rounds.iter().filter(|round| round.at == span.end);
+    rounds.all(|round| {
+        let mut sent = truth.log.notifications.iter();
+        sent.any(|it| {
+            (&*it.event, it.host) == ("store-up", round.host)
+                && (span.start..=span.end).contains(&it.at)
+        })
+    })
+}
+
+fn has_mismatch(truth: &Truth<'_>, now: i64) -> bool {
+    let mut sent = truth.notifications.iter().filter(|it| it.at <= now);
+    let last = sent.rfind(|it| it.is_trouble() || it.is_recovery());
+    last.is_some_and(|it| it.is_trouble() && it.is("MISMATCH"))
+}
+
 /// Returns what is wrong with a critical notification, if it has no grounds.
 fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static str> {
     let now = page.at;
-    // dblock-alert(1): a job that fails on and off still gets its "daily reminder".
-    let has_failed_lately = || {
-        truth
-            .runs
-            .iter()
-            .any(|run| !is_known_success(run) && (now - 13 * HOUR..now).contains(&run.life.end))
+    // dblock-alert(1): a job that fails on and off still gets its "daily reminder", until it has been healthy
+    // for "at most 12" hours. That counts from the first look after a run.
+    let was_troubled_lately = |run: &&Run| {
+        let mut looks = truth.log.rounds.iter().map(|round| round.at);
+        let look = looks.find(|at| *at >= run.life.end);
+        let before_end = Notification {
+            at: run.life.end - 1,
+            ..page.clone()
+        };
+        look.is_some_and(|at| (now - 13 * HOUR..=now).contains(&at))
+            && (!is_known_success(run) || is_broken(truth, &before_end))
     };
-    let is_reminder = page.event == "reminder" && has_failed_lately();
+    let is_reminder = page.event == "reminder" && truth.runs.iter().any(was_troubled_lately);
+    // jobs.md: a job that you move "becomes overdue too, unless you let the store know".
+    let is_undeclared = page.is("NOT TRIED") && truth.has_undeclared_edit(now);
+    // alerts.md: "A block without --for is a problem", whatever has made the job overdue.
+    let is_blocked_after_restore = page.is("BLOCKED")
+        && truth.has_restore_in(truth.scenario.begin..now)
+        && (truth.blocks.iter()).any(|it| !it.is_announced && it.life.contains(&now));
     // jobs.md: a job that is removed and not retired "is reported as NOT TRIED".
     let is_unretired = truth.removed_at() < now
         && !truth
@@ -102,32 +139,43 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
             .is_some_and(|run| run.life.end > truth.removed_at());
     if is_reminder
         || is_unretired
-        || has_failed(truth, now)
-        || is_stuck(truth, page)
-        || is_overdue(truth, page)
+        || is_undeclared
+        || is_blocked_after_restore
+        || is_broken(truth, page)
+        // A run may end in the same millisecond, and after the round.
+        || is_broken(truth, &Notification { at: now - 1, ..page.clone() })
     {
         return None;
     }
     // alerts.md: "A host without the file, such as a new one, reports each job as it finds it."
-    if let Some(restore) = truth
-        .log
-        .restores
-        .iter()
-        .rfind(|it| it.end <= now && !truth.is_settled_in(it.end..now))
-    {
-        let mut lost = truth
+    if let Some(restore) = truth.log.restores.iter().rfind(|it| it.end <= now) {
+        let mut successes = truth.successes();
+        let lost = successes.rfind(|run| truth.is_forgotten(run.life.end, now));
+        let is_left_open = lost.is_some_and(|run| {
+            let due = truth.dues.iter().find(|due| due.at == run.due);
+            due.is_some_and(|due| truth.resolved_at(due).is_none_or(|at| at > now))
+        });
+        let has_succeeded = truth
             .successes()
-            .filter(|run| truth.is_forgotten(run.life.end, now));
-        let has_seen_it = lost
-            .next_back()
-            .is_some_and(|run| truth.remembers(page.host, run.life.end..restore.end, now));
-        return has_seen_it.then_some("a success that a restore has lost is critical");
+            .any(|run| (restore.end..=now).contains(&run.life.end));
+        if !truth.is_settled_in(restore.end..now) || (is_left_open && !has_succeeded) {
+            let has_seen_it = lost.is_some_and(|run| truth.knows_of_loss(page.host, run, now));
+            // Not in the manual of 0.2.3: the store does not keep when an overdue job got new times, so the next
+            // of them counts as missed even if it lies before the edit.
+            let is_edited = truth.edits().any(|at| (restore.end..now).contains(&at));
+            return (has_seen_it && !is_edited)
+                .then_some("a success that a restore has lost is critical");
+        }
     }
     Some(match truth.run_at(now) {
         Some(_) => "a healthy run is critical",
         None if truth.has_maintenance_in(now - truth.job.period..now) => "maintenance is critical",
         None => "a healthy job is critical",
     })
+}
+
+fn is_broken(truth: &Truth<'_>, page: &Notification) -> bool {
+    has_failed(truth, page.at) || is_stuck(truth, page) || is_overdue(truth, page)
 }
 
 /// jobs.md: a run is interrupted although it "has succeeded, if the store was unreachable from then until
@@ -158,8 +206,12 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
         .dues
         .iter()
         .filter(|due| due.next > run.life.start || !truth.is_settled_in(due.at..page.at));
-    let is_late =
-        dues.any(is_past_grace) || run.by != Starter::Cron || truth.clock_error(page.at) > 0;
+    // dblock-retire(1): "A run in progress keeps its lease". Its grace has gone with the schedule.
+    let has_no_grace = run.by != Starter::Cron || truth.removed_at() < page.at;
+    let is_late = dues.any(is_past_grace)
+        || has_no_grace
+        || has_interval_passed(truth, page.at)
+        || truth.clock_error(page.at) > 0;
     is_slow(truth, run, page.at) && (is_late || truth.is_oldest_version(page.host))
 }
 
@@ -177,21 +229,14 @@ fn is_overdue(truth: &Truth<'_>, page: &Notification) -> bool {
     let (now, period) = (page.at, truth.job.period);
     let is_open = |due: &&&DueTime| {
         let has_success = truth.successes().any(|run| {
-            run.is_recorded && run.life.end <= now && (run.due == due.at || run.life.end >= due.at)
+            let is_its_run = run.due == due.at && !truth.is_ahead_of_time(run);
+            run.is_recorded && run.life.end <= now && (is_its_run || run.life.end >= due.at)
         });
         !has_success
             && truth
                 .resolved_at(due)
                 .is_none_or(|at| at > now || truth.is_forgotten(at, now))
     };
-    // An interval counts from the last success, which a person or a wrong clock may have brought forward.
-    let last_end = truth
-        .successes()
-        .rfind(|run| run.life.end <= now)
-        .map_or(now, |run| run.life.end);
-    let has_interval_passed = truth.job.is_interval
-        && truth.run_at(now).is_none()
-        && now - last_end > period + truth.job.grace.unwrap_or(period / 4);
     let mut overdue = truth
         .dues
         .iter()
@@ -199,7 +244,7 @@ fn is_overdue(truth: &Truth<'_>, page: &Notification) -> bool {
         .filter(is_open);
     let is_excused = |due: &DueTime| {
         // alerts.md: a block with --for gives "info at the beginning and at the end".
-        let is_maintenance = truth.runs_for(due.at).next().is_none()
+        let is_maintenance = !truth.has_begun(due, now)
             && truth.blocks.iter().any(|it| {
                 it.is_announced
                     && it.life.contains(&due.at)
@@ -207,13 +252,24 @@ fn is_overdue(truth: &Truth<'_>, page: &Notification) -> bool {
                     && it.life.end > now.min(due.at + period / 2)
             });
         // dblock-status(1): a job is LATE "because its run began late".
-        let is_under_way = truth
-            .run_at(now)
-            .is_some_and(|run| run.life.start < due.at + due.grace.min(period / 2));
+        let is_under_way = truth.run_at(now).is_some_and(|run| {
+            run.by != Starter::OtherCommand && run.life.start < due.at + due.grace.min(period / 2)
+        });
         is_maintenance || is_under_way
     };
     overdue.any(|due| !is_excused(due))
-        || (has_interval_passed
-            && !truth.has_maintenance_in(now - period..now)
-            && !truth.is_settled_in(last_end + 1..now))
+        || (has_interval_passed(truth, now)
+            && truth.run_at(now).is_none()
+            && !truth.has_maintenance_in(now - period..now))
+}
+
+/// An interval counts from the last success, wherever a person, a wrong clock or a new zone has put that.
+fn has_interval_passed(truth: &Truth<'_>, now: i64) -> bool {
+    let period = truth.job.period;
+    let last = truth.successes().rfind(|run| run.life.end <= now);
+    last.is_some_and(|run| {
+        truth.job.is_interval
+            && now - run.life.end > period + truth.job.grace.unwrap_or(period / 4)
+            && !truth.is_settled_in(run.life.end + 1..now)
+    })
 }

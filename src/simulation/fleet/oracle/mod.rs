@@ -1,7 +1,7 @@
 //! Judges a log by the six rules of docs/testing.md. It uses nothing of dblock's own code.
 //!
 //! Each exception quotes the sentence of the manual that states the limit. One that has no such
-//! sentence begins with "Not in the manual".
+//! sentence begins with "Not in the manual of 0.2.3", and today's manual has to state it.
 //!
 //! | file | rule |
 //! |---|---|
@@ -43,6 +43,6 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
         quiet::check(&truth, &mut verdict);
     }
     incidents::check_store(scenario, log, &mut verdict);
-    quiet::check_monitoring(log, &mut verdict);
+    quiet::check_monitoring(scenario, log, &mut verdict);
     verdict.0
 }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::truth::Truth;
 use super::verdict::Verdict;
 use crate::simulation::fleet::log::{Log, Mail, RunEnd, Sender, Severity, Start, overlap};
+use crate::simulation::fleet::scenario::Scenario;
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
 /// A daily line comes a little sooner when the clocks change, or when starts give up at different times.
@@ -35,7 +36,10 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             .mails
             .iter()
             .filter(|(_, start)| !start.has_run && cause.start <= start.life.start);
-        if let Some(mail) = second_in_a_day(truth.log, of_cause.map(|(mail, _)| *mail), &cause) {
+        // A host measures the day by its own clock.
+        let day = ALMOST_A_DAY - truth.clock_error(cause.end);
+        if let Some(mail) = second_in_a_day(truth.log, of_cause.map(|(mail, _)| *mail), &cause, day)
+        {
             verdict.add((6, kind), mail.at, &mail.text);
         }
     }
@@ -46,7 +50,10 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
     let life = start.life.start - MINUTE..start.life.end;
     // In a script, whatever holds up one step makes the later ones late.
     let is_affected = |job: usize| job == truth.number || truth.scenario.is_script;
-    let since = if truth.scenario.is_script {
+    // dblock-run(1): after a late run of an interval, dblock "skips the job until half an interval has passed".
+    let since = if truth.scenario.is_script && truth.job.is_interval {
+        start.due - truth.job.period / 2..start.life.end
+    } else if truth.scenario.is_script {
         start.due..start.life.end
     } else {
         life
@@ -77,6 +84,7 @@ fn second_in_a_day<'a>(
     log: &Log,
     mails: impl Iterator<Item = &'a Mail>,
     cause: &Range<i64>,
+    day: i64,
 ) -> Option<&'a Mail> {
     let mails = Vec::from_iter(mails.filter(|mail| cause.contains(&mail.at)));
     let is_repeat = |first: &Mail, second: &Mail| {
@@ -94,9 +102,7 @@ fn second_in_a_day<'a>(
                 .downtimes
                 .iter()
                 .any(|it| it.loses_files && span.contains(&it.life.start));
-        first.host == second.host
-            && (1..ALMOST_A_DAY).contains(&(second.at - first.at))
-            && !has_changed
+        first.host == second.host && (1..day).contains(&(second.at - first.at)) && !has_changed
     };
     mails
         .iter()
@@ -147,6 +153,7 @@ fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
     // alerts.md: a block with --for gives "info at the beginning and at the end".
     if let ([block], [_]) = (&truth.blocks[..], &truth.scenario.events[..])
         && block.is_announced
+        && truth.commands("force-release").next().is_none()
         && let Some(loud) = sent
             .iter()
             .find(|it| it.severity > Severity::Info && !it.is("STUCK"))
@@ -159,7 +166,8 @@ fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
     }
 }
 
-pub(super) fn check_monitoring(log: &Log, verdict: &mut Verdict) {
+pub(super) fn check_monitoring(scenario: &Scenario, log: &Log, verdict: &mut Verdict) {
+    let day = |cause: &Range<i64>| ALMOST_A_DAY - scenario.clock_lead(cause.end).abs();
     let lines = [
         (
             Sender::Alert,
@@ -178,7 +186,9 @@ pub(super) fn check_monitoring(log: &Log, verdict: &mut Verdict) {
         if let Some(mail) = mails().find(|mail| !causes().any(|cause| cause.contains(&mail.at))) {
             verdict.add((6, without_cause), mail.at, &mail.text);
         }
-        if let Some(mail) = causes().find_map(|cause| second_in_a_day(log, mails(), cause)) {
+        if let Some(mail) =
+            causes().find_map(|cause| second_in_a_day(log, mails(), cause, day(cause)))
+        {
             verdict.add((6, too_often), mail.at, &mail.text);
         }
     }

@@ -39,9 +39,18 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     }
     // schedules.md: "If the store is unreachable from the end of the job until its lease expires, dblock
     // cannot record the success. The job then runs again."
+    // dblock-force-release(1): it removes at once the "keys that --at-least, --once-per or --lock-delay keep
+    // unavailable". The success of an interval job is such a key. dblock-run(1): after a run without --every,
+    // "With an interval, the success before it no longer makes hosts skip the job."
+    let is_released = |it: &Run| {
+        let others = before.iter().filter(|it| it.by == Starter::OtherCommand);
+        let releases = truth.commands("force-release").map(|command| command.at);
+        let mut moments = releases.chain(others.map(|other| other.life.start));
+        job.is_interval && moments.any(|at| (it.life.end..=now).contains(&at))
+    };
     if earlier
         .iter()
-        .any(|it| it.end == RunEnd::Succeeded && it.is_recorded)
+        .any(|it| it.end == RunEnd::Succeeded && it.is_recorded && !is_released(it))
     {
         return Some("a run after a success");
     }

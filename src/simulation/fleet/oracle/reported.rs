@@ -23,6 +23,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             || !has_had_time
             || is_still_running
             || is_retired
+            || !truth.is_expected(due, truth.scenario.end)
             || truth.resolved_at(due).is_some()
         {
             continue;
@@ -41,8 +42,18 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
 fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
     // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
     // failure only if no run succeeds within that grace."
-    if due.grace >= 2 * truth.job.period && truth.is_settled_in(due.at..due.at + due.grace + MINUTE)
+    let within_grace = due.at..due.at + due.grace + MINUTE;
+    let has_timely_success = truth
+        .successes()
+        .any(|run| within_grace.contains(&run.life.start));
+    if due.grace >= 2 * truth.job.period
+        && (has_timely_success || truth.is_settled_in(within_grace))
     {
+        return;
+    }
+    // jobs.md: after a declaration, "the job does not become overdue at its old time". dblock-run(1): "once an
+    // edited line has run, its old times raise no alarm".
+    if !truth.has_begun(due, truth.scenario.end) && is_replaced_unseen(truth, due) {
         return;
     }
     // dblock-alert(1): it "reports the first two such gaps at once. It sums up further ones once a day".
@@ -63,7 +74,7 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
         .map(|it| it.severity)
         .max()
         .max(truth.open_incident(due.at + due.grace));
-    let has_begun = truth.runs_for(due.at).next().is_some();
+    let has_begun = truth.has_begun(due, truth.scenario.end);
     let is_maintenance =
         !has_begun && truth.has_maintenance_in(due.at..due.at + truth.job.period / 2);
     let kind = match gravest {
@@ -79,10 +90,21 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     );
 }
 
+/// Returns whether the store has heard of new times before a round could find a due time overdue.
+fn is_replaced_unseen(truth: &Truth<'_>, due: &DueTime) -> bool {
+    let mut rounds = truth.log.rounds.iter().map(|round| round.at);
+    let look = rounds.find(|at| *at > due.at + due.grace);
+    let look = look.unwrap_or(truth.scenario.end);
+    truth.edits().any(|at| (due.at..look).contains(&at)) && !truth.has_undeclared_edit(look)
+}
+
 /// Without an alert line, a host that sees a run fail or lost has to say so.
 fn check_mail(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
-    // A job that fails prints its own error.
-    let has_failed = truth.runs_for(due.at).any(|run| run.end == RunEnd::Failed);
+    // A job that fails prints its own error. upgrading.md: if a host of 0.2.2 "is shut down, its job's end
+    // uses up a try", so the other hosts take that for a failure.
+    let has_failed = truth.runs_for(due.at).any(|run| {
+        run.end == RunEnd::Failed || (truth.is_oldest_version(run.host) && run.is_recorded)
+    });
     // schedules.md: "Each host prints a line about an outage once for each job, and again each day", and
     // during a block with an end "only the first attempt prints a line".
     let is_repeated = |at: i64| {
@@ -95,7 +117,9 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
     let starts = truth
         .starts
         .iter()
-        .filter(|start| start.due == due.at && start.by == Starter::Cron);
+        .filter(|start| start.due == due.at && start.by == Starter::Cron)
+        // A step of a script may be held up until the next due time, and then runs for that.
+        .filter(|start| start.life.start < due.next - truth.job.period / 10);
     // dblock-run(1): a host "exits with 0 without knowing how that run will end". One that was killed
     // says nothing.
     let mut witnesses =

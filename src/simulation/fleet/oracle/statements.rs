@@ -3,6 +3,7 @@
 
 use super::truth::{TTL, Truth};
 use super::verdict::Verdict;
+use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{Notification, RunEnd, Start, Starter, overlap};
 use crate::simulation::fleet::scenario::{Event, host_name};
 use crate::simulation::fleet::scheduler::{MINUTE, SECOND};
@@ -99,9 +100,17 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
         // upgrading.md: 0.2.2 "takes dblock resolve for a success on a host called (resolved)".
         return (!truth.is_oldest_version(sent.host)).then_some("a success is made up");
     }
-    let is_lost = |due: &&_| {
+    let is_lost = |due: &&DueTime| {
         !truth.runs.iter().any(|run| {
-            run.is_recorded && run.life.end <= now && truth.covers(run, due) && run.due == due.at
+            // schedules.md: "With an interval, the due time is the moment at which the host started the job."
+            let is_own_due_time =
+                truth.job.is_interval && run.life.start - due.at > truth.job.period / 2 - MINUTE;
+            run.is_recorded
+                && run.life.end <= now
+                && truth.covers(run, due)
+                && run.due == due.at
+                && !is_own_due_time
+                && !truth.is_ahead_of_time(run)
         })
     };
     let has_lost_one = truth.dues.iter().any(|due| due.at < now && is_lost(due));
@@ -145,7 +154,7 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
         .dues
         .iter()
         .rfind(|due| due.at <= sent.at)
-        .filter(|_| is_rerun)
+        .filter(|due| is_rerun && sent.at < due.next)
     else {
         return false;
     };
@@ -153,7 +162,7 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
     last_run.is_some_and(|run| {
         // operating.md: without the memory of an alert line, dblock "cannot know of the restore".
         let is_known = !truth.is_forgotten(run.life.end, sent.at)
-            || truth.remembers(sent.host, run.life.end..sent.at, sent.at);
+            || truth.knows_of_loss(sent.host, run, sent.at);
         run.due == due.at && run.end == RunEnd::Succeeded && run.is_recorded && is_known
     })
 }
@@ -194,7 +203,7 @@ fn check_promises_of_blocks(truth: &Truth<'_>, verdict: &mut Verdict) {
             None => command.output.contains(&format!("{} of ", truth.job.key)),
         };
         // No prediction holds if something else happens to the job.
-        let span = command.at - 2 * truth.job.period..block.life.end + 2 * MINUTE;
+        let span = command.at - 2 * truth.job.period..block.life.end + truth.job.delay + 2 * MINUTE;
         let is_disturbance = |(at, event): &&(i64, Event)| {
             *at != command.at && *at < span.end && !matches!(event, Event::Gc | Event::Declare)
         };

@@ -99,10 +99,75 @@ impl<'a> Truth<'a> {
             (due.at..due.next).contains(&run.life.end) || run.life.contains(&due.at);
         // dblock-run(1): with an interval, dblock "skips the job until half an interval has passed".
         // "Two lines share one run" if their times are close, as an edited line and its former self do.
-        let may_be_shared = self.job.is_interval || due.follows_edit;
-        let is_close = (due.at - run.life.start).abs() <= self.job.period / 2 + MINUTE;
+        let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
+        let may_be_shared = self.job.is_interval || self.dues.iter().any(is_edited);
+        let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
+        // schedules.md: if a run without --every succeeds, "the job is no longer overdue". An interval then
+        // counts from its end.
+        let is_close = is_near(run.life.start)
+            || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
         run.end == RunEnd::Succeeded
             && (run.due == due.at || has_ended_in_period || (may_be_shared && is_close))
+    }
+
+    /// Returns whether a fast clock has run the job so early that its due time still needs a run.
+    /// schedules.md: a clock is wrong if it "differs from the store's by more than the default grace".
+    pub(super) fn is_ahead_of_time(&self, run: &Run) -> bool {
+        !self.job.is_interval
+            && run.due - run.life.start > (self.job.period / 4).clamp(MINUTE, HOUR)
+    }
+
+    /// Returns whether the store can know of a run for a due time. operating.md: after a restore, it "has
+    /// forgotten every run, block, retire and --once since the backup".
+    pub(super) fn has_begun(&self, due: &DueTime, now: i64) -> bool {
+        self.runs_for(due.at)
+            .any(|run| run.life.start <= now && !self.is_forgotten(run.life.start, now))
+    }
+
+    /// Returns whether the store expects a due time. schedules.md: dblock "learns of a job when a host first
+    /// starts it, or earlier if you run dblock crontab --install or --declare".
+    pub(super) fn is_expected(&self, due: &DueTime, now: i64) -> bool {
+        let is_in_outage = |life: &Range<i64>| {
+            let mut outages = self.log.outages.iter();
+            outages.any(|it| it.start <= life.start && life.end <= it.end)
+        };
+        let starts = self.starts.iter().filter(|it| {
+            it.by != Starter::OtherCommand && it.due <= due.at && !is_in_outage(&it.life)
+        });
+        let declarations = self.commands("crontab").filter(|it| it.at < due.at);
+        let mut moments = starts
+            .map(|it| it.life.start)
+            .chain(declarations.map(|it| it.at));
+        moments.any(|at| at <= now && !self.is_forgotten(at, now))
+    }
+
+    /// Returns whether the times or the zone have been edited, and the store has not heard of that since.
+    pub(super) fn has_undeclared_edit(&self, now: i64) -> bool {
+        let is_known = |edited: i64| {
+            let runs = self.runs.iter().filter(|run| run.is_recorded);
+            let runs = runs.filter(|run| run.by == Starter::Cron && run.life.start >= edited);
+            let mut moments = runs
+                .map(|run| run.life.end)
+                .chain(self.commands("crontab").map(|it| it.at));
+            moments.any(|at| (edited..=now).contains(&at) && self.is_kept(at, now))
+        };
+        self.edits().any(|at| at <= now && !is_known(at))
+    }
+
+    /// Returns when the job's times or the zone were edited.
+    pub(super) fn edits(&self) -> impl Iterator<Item = i64> {
+        let is_edit = |event: &Event| match event {
+            Event::Move { job, .. } => *job == self.number,
+            _ => matches!(event, Event::NewZone { .. }),
+        };
+        let events = self.scenario.events.iter();
+        events.filter_map(move |(at, event)| is_edit(event).then_some(*at))
+    }
+
+    /// Unlike [`Self::is_forgotten`], this counts what the runbook does right after a restore.
+    fn is_kept(&self, moment: i64, now: i64) -> bool {
+        let mut restores = self.log.restores.iter();
+        !restores.any(|it| it.contains(&moment) && it.end <= now)
     }
 
     /// Returns when a person has resolved a due time.
@@ -110,7 +175,7 @@ impl<'a> Truth<'a> {
         // dblock-resolve(1): "The job's due times then count as dealt with, except for one that is within
         // its grace, has not been tried and is not held back."
         let counts = |at: &i64| {
-            let was_tried = self.runs_for(due.at).any(|run| run.life.start <= *at);
+            let was_tried = self.has_begun(due, *at);
             let is_held_back = self.blocks.iter().any(|block| block.life.contains(at));
             was_tried
                 || (*at >= due.at && (*at > due.at + due.grace || is_held_back || *at >= due.next))
@@ -165,6 +230,17 @@ impl<'a> Truth<'a> {
             .any(|restore| (span.start..=span.end).contains(&restore.end))
     }
 
+    /// Returns whether a host has had its first look at a restored store within a span.
+    pub(super) fn notices_restore_in(&self, span: Range<i64>) -> bool {
+        self.log.restores.iter().any(|restore| {
+            (0..self.scenario.hosts.len()).any(|host| {
+                let mut rounds = self.log.rounds.iter();
+                let first = rounds.find(|it| it.host == host && it.at >= restore.end);
+                first.is_some_and(|it| (span.start..=span.end).contains(&it.at))
+            })
+        })
+    }
+
     /// Returns whether a restore has removed what happened at a moment, by `now`.
     pub(super) fn is_forgotten(&self, moment: i64, now: i64) -> bool {
         let mut restores = self.log.restores.iter();
@@ -179,19 +255,40 @@ impl<'a> Truth<'a> {
 
     /// Returns the error of the clock that is wrong by now, or 0.
     pub(super) fn clock_error(&self, now: i64) -> i64 {
-        let error = |(at, event): &(i64, Event)| match event {
-            Event::WrongClock { by, .. } if *at <= now => Some(by.abs()),
-            _ => None,
-        };
-        self.scenario.events.iter().find_map(error).unwrap_or(0)
+        self.scenario.clock_lead(now).abs()
     }
 
     pub(super) fn is_oldest_version(&self, host: usize) -> bool {
         self.scenario.hosts[host] == Version::V0_2_2
     }
 
+    /// Returns whether a host can tell that a restore has removed a success.
+    pub(super) fn knows_of_loss(&self, host: usize, run: &Run, now: i64) -> bool {
+        let mut restores = self.log.restores.iter();
+        let Some(restore) = restores.find(|it| (it.start..=it.end).contains(&run.life.end)) else {
+            return false;
+        };
+        // Not in the manual of 0.2.3: under a new URL, only the last success in the backup shows that the
+        // store is the same, so the host has to have seen that one too.
+        let has_new_url = self.scenario.events.iter().any(|(at, event)| {
+            *at == restore.end
+                && matches!(
+                    event,
+                    Event::Restore {
+                        has_new_url: true,
+                        ..
+                    }
+                )
+        });
+        let ends = || self.successes().map(|it| it.life.end);
+        let in_backup = ends().rfind(|at| *at < restore.start).unwrap_or(0);
+        let replaced = ends().find(|at| *at >= restore.start).unwrap_or(NEVER);
+        self.remembers(host, run.life.end..restore.end, now)
+            && (!has_new_url || self.remembers(host, in_backup..replaced, now))
+    }
+
     /// Returns whether a host has looked at the store within a span, and still has its files `now`.
-    pub(super) fn remembers(&self, host: usize, span: Range<i64>, now: i64) -> bool {
+    fn remembers(&self, host: usize, span: Range<i64>, now: i64) -> bool {
         let mut rounds = self.log.rounds.iter();
         let Some(round) = rounds.rfind(|it| it.host == host && span.contains(&it.at)) else {
             return false;

@@ -8,6 +8,8 @@ use serde::Deserialize;
 use super::state::Launch;
 use super::{Happening, Player};
 use crate::commands::simulated::execute;
+use crate::lock::millis;
+use crate::records::{Ledger, LedgerEntry};
 use crate::simulation::fleet::log::{Mail, Notification, Round, RunEnd, Sender, Starter};
 use crate::simulation::fleet::scenario::{AlertLine, Event, Version, words};
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE, SECOND};
@@ -102,6 +104,9 @@ impl Player<'_> {
 
     fn alert(&mut self, host: usize) {
         let at = self.now;
+        if self.scenario.hosts[host] == Version::V0_2_2 && self.is_an_incident_held_open() {
+            return;
+        }
         let does_recipient_work = !self
             .log
             .recipient_failures
@@ -128,6 +133,20 @@ impl Player<'_> {
                     .push(Notification { at, host, ..change });
             }
         }
+    }
+
+    /// Version 0.2.2 sends nothing about a job until it has been stable for as long as the ledger says.
+    /// Its model is today's code, which takes more than twelve hours for a mark of its own, and removes it.
+    fn is_an_incident_held_open(&self) -> bool {
+        let database = self.database();
+        let keys = database.tables.memory.keys.iter();
+        let mut ledgers = keys.filter(|(key, _)| Ledger::is_key(key));
+        self.now >= self.store_back_at()
+            && ledgers.any(|(_, rows)| {
+                let entries = Ledger::read(std::slice::from_ref(rows)).entries();
+                let mut needed = entries.values().map(LedgerEntry::stability_needed);
+                needed.any(|length| length > millis(12 * HOUR))
+            })
     }
 
     /// Does the first thing that a notification advises, if it is a command.
