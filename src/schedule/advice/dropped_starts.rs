@@ -23,7 +23,10 @@ impl Observer<'_> {
         // Of two hosts that read `CRON_TZ` differently, each is right.
         let is_other_host = self.pair(due).is_none_or(|pair| !pair.has_one_host());
         let has_other_zone = due.names_zone && is_other_host && due.is_punctual_somewhere();
-        if due.is_on_time() || has_other_zone {
+        // The time at which a person has run an interval job says nothing about its scheduler.
+        let last_run = self.job.records.last_run();
+        let follows_person = due.is_interval() && last_run.is_some_and(|run| run.is_manual);
+        if due.is_on_time() || has_other_zone || follows_person {
             return None;
         }
         let delay = self.time_since_serving_start(due, holders);
@@ -152,6 +155,25 @@ mod tests {
         let mut key = TestKey::with_successes(&[80]);
         assert_eq!(key.arrive(&hourly(95)).mismatch(), None);
         assert!(key.arrive(&hourly(96)).mismatch().is_some());
+    }
+
+    #[test]
+    fn a_start_that_a_persons_run_of_an_interval_serves_is_fine() {
+        let is_reported = |trigger| {
+            let mut key = TestKey::default();
+            let mut run = Due::starting_at(Every::Interval(HOUR), at(60));
+            run.trigger = trigger;
+            run.identity.job.host = "web-1".to_owned();
+            key.check_in(&run, Stage::Granted(Token(1)), 60);
+            let mut state = key.state(80);
+            let mut start = Due::starting_at(Every::Interval(HOUR), at(80));
+            start.identity.job.host = "web-1".to_owned();
+            let mut observer = Observer::new(&mut state.job, &mut state.evidence);
+            let lease = crate::schedule::fixtures::lease(1, 20);
+            observer.check_start_time(&start, &[lease]).is_some()
+        };
+        assert!(is_reported(Trigger::Scheduler));
+        assert!(!is_reported(Trigger::Terminal));
     }
 
     #[test]

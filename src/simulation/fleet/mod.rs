@@ -63,6 +63,17 @@ fn fleets_keep_the_six_rules() {
     tally.conclude(&format!("{count} fleets from seed {first}"));
 }
 
+/// These are too rare for the sample. They mean other fleets once `swarm.rs` draws differently.
+#[test]
+fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
+    for seed in [459, 1239, 4794, 10_714, 11_339, 12_302, 14_039, 20_353] {
+        let scenario = swarm::draw(seed);
+        if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {
+            panic!("{}", explain(seed, violation.kind));
+        }
+    }
+}
+
 /// A quarter of the stories have correct crontabs, and the others take the mistakes in turn.
 #[test]
 fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
