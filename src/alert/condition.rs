@@ -7,7 +7,7 @@ use super::legacy;
 use super::memory::Causes;
 use super::notification::Problem;
 use crate::health::{AlertSeverity, Alerting, Facts, Overview, Trouble};
-use crate::lock::{Holder, Key};
+use crate::lock::{Holder, Key, State};
 use crate::schedule::is_usual;
 
 const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
@@ -90,7 +90,9 @@ impl KeyCondition {
     }
 
     fn without_diagnosis(facts: Facts<'_>) -> Self {
-        if legacy::is_called_stuck(facts) {
+        // A run that has been revoked is about to end without a success.
+        let is_stopping = facts.rows.iter().any(|row| row.state == State::Revoked);
+        if is_stopping || legacy::is_called_stuck(facts) {
             return Self::Undecided;
         }
         if !facts.is_held() || is_running_service(facts) {

@@ -293,3 +293,10 @@ fn a_late_job_is_critical_although_a_mismatch_has_been_sent() {
         "LATE Critical"
     );
 }
+
+#[test]
+fn a_stuck_run_has_not_recovered_while_it_is_being_stopped() {
+    let mut recipient = Recipient::default();
+    assert_eq!(recipient.after(5, STUCK), "STUCK Critical");
+    assert_eq!(recipient.after(5, "daily, ok 9h, revoked 5h"), "");
+}
