@@ -49,7 +49,10 @@ impl ScheduleState {
             coverage.set_overrun(self.overrun_after(entry, due));
             coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
-        } else if let Some(block) = coverage.maintenance().filter(|it| it.until > self.job.now) {
+        } else if let Some(block) = coverage.maintenance()
+            // The block may only have put this run off.
+            && block.until > self.job.now.min(due.at.taken_as_store_time())
+        {
             coverage.set_maintenance(Some(block.after_failure(self.job.now)));
         }
         lines.retain(|line| line.is_followed(self.job.now));

@@ -277,4 +277,17 @@ mod tests {
         assert_eq!(kind(&[]), MissKind::Lost);
         assert_eq!(kind(&[140]), MissKind::Lost, "that is past the grace");
     }
+
+    #[test]
+    fn a_run_that_a_block_has_put_off_is_not_excused_if_it_fails() {
+        let mut key = TestKey::with_successes(&[60]);
+        block(&mut key, 110, Some(15));
+        note_block(&mut key.rows, now(110));
+        key.check_out(&lease(2, 0), 3, &hourly(120), 126);
+        key.check_out(&lease(3, 0), 0, &hourly(180), 180);
+        assert_eq!(
+            key.state(180).kind_of_gaps_after(StoreTime::EPOCH),
+            MissKind::Lost
+        );
+    }
 }
