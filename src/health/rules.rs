@@ -10,7 +10,7 @@ use super::mismatch;
 use super::past::RUNS;
 use super::suggestions::{self, Rerun};
 use super::trouble::Trouble;
-use crate::lock::{Ending, Entry, Holder, Kind, State, millis};
+use crate::lock::{Ending, Entry, Holder, Kind, State};
 use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::rough;
 use crate::records::journal::Missed;
@@ -129,22 +129,14 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(rerun.diagnosis(facts, Trouble::HostDied, &headline))
 }
 
-/// A mismatch is current or has recurred. It is only a warning, so a failed run takes priority over it,
-/// and so does a delay that a wrong clock does not explain.
+/// A mismatch is current or has recurred. A failed run takes priority over it. Being overdue does not: hosts
+/// of 0.2.3 would take that diagnosis back, and the two would take turns.
 fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     if schedule.job.failed_at().is_some() {
         return None;
     }
-    let mismatch = schedule.advice().mismatch()?;
-    if let Mismatch::Clock { skew, .. } = mismatch
-        && schedule
-            .job
-            .is_overdue_despite(millis(skew.saturating_neg()))
-    {
-        return None;
-    }
-    Some(describe_mismatch(&mismatch, facts))
+    Some(describe_mismatch(&schedule.advice().mismatch()?, facts))
 }
 
 /// A mismatch has happened only once, or not at the last due times.

@@ -86,11 +86,9 @@ impl<'a> Advice<'a> {
         last.is_some_and(|record| self.is_late(record))
     }
 
-    /// Returns whether a due time without a start has followed each of three starts in a row. Fewer may
-    /// just as well be hosts that were off.
+    /// Returns whether each of the last two starts came after a due time without one.
     fn are_starts_rare(&self) -> bool {
-        let records = self.latest_records(4);
-        let [.., first, second, third] = records[..] else {
+        let [first, second, third] = self.latest_records(3)[..] else {
             return false;
         };
         let skips_a_due_time = |earlier: &DueRecord, later: &DueRecord| {
@@ -99,12 +97,7 @@ impl<'a> Advice<'a> {
         };
         // The starts before a change of the times or the zone say nothing about the present ones.
         let is_present_time = self.job.every().due_time_of(first.stamp.at) == first.stamp.at;
-        let has_third_skip = self.job.was_due_after(third.stamp.at.taken_as_store_time())
-            || (records.len() == 4 && skips_a_due_time(records[0], first));
-        is_present_time
-            && skips_a_due_time(first, second)
-            && skips_a_due_time(second, third)
-            && has_third_skip
+        is_present_time && skips_a_due_time(first, second) && skips_a_due_time(second, third)
     }
 
     /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains
@@ -218,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn starts_are_rare_once_they_have_skipped_a_due_time_three_times() {
+    fn starts_are_rare_once_they_have_skipped_a_due_time_twice() {
         assert_eq!(
             TestKey::with_successes(&[60, 180])
                 .state(260)
@@ -233,17 +226,6 @@ mod tests {
                 .mismatch()
                 .is_some()
         );
-    }
-
-    #[test]
-    fn hosts_that_were_off_twice_are_no_mismatch_while_the_next_run_goes_on() {
-        let has_mismatch = |successes: &[u32], minute| {
-            let mut key = TestKey::with_successes(successes);
-            key.arrive(&hourly(minute));
-            key.state(minute + 1).advice().mismatch().is_some()
-        };
-        assert!(!has_mismatch(&[60, 120, 240], 360));
-        assert!(has_mismatch(&[60, 180, 300], 420));
     }
 
     #[test]

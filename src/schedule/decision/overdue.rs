@@ -14,11 +14,6 @@ impl ScheduledJob {
         self.late().is_some()
     }
 
-    /// Returns whether the job would be overdue even if its starts could be later by `allowance`.
-    pub(crate) fn is_overdue_despite(&self, allowance: Duration) -> bool {
-        self.is_overdue() && self.is_past_grace(self.due_at(), self.now - allowance)
-    }
-
     /// Returns the time since the job was due, if it is overdue.
     pub(crate) fn late(&self) -> Option<Duration> {
         let due = self.late_from()?;
@@ -259,12 +254,5 @@ mod tests {
         assert!(is_within(2, 5));
         assert!(!is_within(2, 16));
         assert!(!is_within(3, 5), "that is another command");
-    }
-
-    #[test]
-    fn an_allowance_comes_on_top_of_the_grace() {
-        let key = TestKey::with_successes(&[60]);
-        let is_overdue = |minute| key.state(minute).job.is_overdue_despite(30 * MINUTE);
-        assert_eq!([165, 166].map(is_overdue), [false, true]);
     }
 }

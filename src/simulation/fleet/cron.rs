@@ -1,12 +1,10 @@
 //! The due times of a scenario, and the moments at which each host's cron starts them.
 
-use serde::{Deserialize, Serialize};
-
 use super::scenario::{Event, Scenario, zone};
 use super::scheduler::{CronDialect, HOUR, MINUTE, ticks};
 
 /// A moment at which people want a job to run.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct DueTime {
     pub job: usize,
     pub at: i64,

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::cron::DueTime;
 use super::script::Step;
@@ -10,7 +10,7 @@ use super::script::Step;
 /// The end of what has not ended.
 pub(super) const NEVER: i64 = i64::MAX / 2;
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub(super) struct Log {
     pub dues: Vec<DueTime>,
     pub starts: Vec<Start>,
@@ -31,7 +31,7 @@ pub(super) struct Log {
     pub steps: Vec<(i64, Step)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Starter {
     Cron,
     /// A person tries the crontab line.
@@ -43,7 +43,7 @@ pub(super) enum Starter {
 }
 
 /// One `dblock run`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Start {
     pub job: usize,
     pub host: usize,
@@ -56,7 +56,7 @@ pub(super) struct Start {
     pub has_run: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Run {
     pub job: usize,
     pub host: usize,
@@ -69,7 +69,7 @@ pub(super) struct Run {
     pub is_recorded: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RunEnd {
     Running,
     Succeeded,
@@ -79,7 +79,7 @@ pub(super) enum RunEnd {
 }
 
 /// A command of a person.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Command {
     pub at: i64,
     pub job: Option<usize>,
@@ -89,7 +89,7 @@ pub(super) struct Command {
 }
 
 /// What dblock has printed under cron.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Mail {
     pub at: i64,
     pub host: usize,
@@ -97,7 +97,7 @@ pub(super) struct Mail {
     pub text: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sender {
     /// Its place in [`Log::starts`].
     Start(usize),
@@ -106,14 +106,14 @@ pub(super) enum Sender {
 }
 
 /// One `dblock alert` that found the store and the recipient working.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Round {
     pub at: i64,
     pub host: usize,
 }
 
 /// One of the `changes` in the JSON that the recipient's command gets.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Notification {
     #[serde(default)]
     pub at: i64,
@@ -127,7 +127,7 @@ pub(super) struct Notification {
     pub next_step: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Severity {
     Info,
@@ -135,14 +135,14 @@ pub(super) enum Severity {
     Critical,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Block {
     pub job: usize,
     pub life: Range<i64>,
     pub is_announced: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Downtime {
     pub host: usize,
     pub life: Range<i64>,

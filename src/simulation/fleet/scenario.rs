@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
-use serde::{Deserialize, Serialize};
 
 use crate::output::duration_word;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Scenario {
     /// Decides which host is first, and by how much.
     pub seed: u64,
@@ -29,14 +28,14 @@ pub(super) struct Scenario {
 }
 
 /// An earlier version is today's program without the records and files that came after it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Version {
     Current,
     V0_2_3,
     V0_2_2,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AlertLine {
     None,
     /// It looks half a minute after each fifth minute, when a short job is over.
@@ -45,7 +44,7 @@ pub(super) enum AlertLine {
     WithJobs,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Job {
     pub key: String,
     /// When cron starts it, and how far apart that is.
@@ -68,7 +67,7 @@ pub(super) struct Job {
 }
 
 /// Jobs and hosts are named by their places in the scenario.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) enum Event {
     Fails {
         job: usize,
@@ -162,14 +161,14 @@ pub(super) enum Event {
     },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Hosts {
     /// The one that runs a job, or else the first.
     Busy,
     All,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PowerOff {
     Shutdown,
     Crash,

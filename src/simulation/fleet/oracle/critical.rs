@@ -36,7 +36,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
 
 /// Returns why the job has to be critical at a moment.
 fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
-    let (period, lag) = (truth.job.period, -truth.scenario.clock_lead(now));
+    let period = truth.job.period;
     // dblock-run(1): "until any run of the key succeeds". An interval counts from the end of that run.
     let is_open = |due: &&&DueTime| {
         let from = if truth.job.is_interval || due.follows_edit {
@@ -66,8 +66,8 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             // Not in the manual of 0.2.3: a restored store does not show when it was restored, nor what ran
             // before that. So "then" counts from a host's first look at it.
             || (truth.notices_restore_in(due.at - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
-            // dblock-alert(1): it is a warning if "The job runs, but has a MISMATCH", as under a slow clock.
-            || (lag > 0 && now < due.at + due.grace + MINUTE + lag && has_mismatch(truth, now))
+            // alerts.md: a new diagnosis is "critical; warning for MISMATCH".
+            || (truth.may_have_mismatch(now) && has_mismatch(truth, now))
             // jobs.md: a declaration "records the new schedule in the store, so the job does not become
             // overdue at its old time".
             || truth.dues.iter().any(|it| it.follows_edit && it.at > due.at && it.at - 2 * period < now)

@@ -131,7 +131,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     {
         return Some("a job that a host has just tried is called not tried");
     }
-    if sent.is("MISMATCH") && sent.is_trouble() && truth.clock_error(now) == 0 {
+    if sent.is("MISMATCH") && sent.is_trouble() && !truth.may_have_mismatch(now) {
         return Some("a correct crontab has a mismatch");
     }
     if sent.is("RESTARTED")

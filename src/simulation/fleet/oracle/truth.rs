@@ -258,6 +258,24 @@ impl<'a> Truth<'a> {
         self.scenario.clock_lead(now).abs()
     }
 
+    /// Returns whether a correct crontab looks like a mistake.
+    pub(super) fn may_have_mismatch(&self, now: i64) -> bool {
+        let is_known = |start: &Start| {
+            let began = start.life.start;
+            !self.is_forgotten(began, now) && !self.has_outage_in(began..began + 1)
+        };
+        let has_start = |due: &&DueTime| {
+            self.starts
+                .iter()
+                .any(|it| it.due == due.at && is_known(it))
+        };
+        let past = Vec::from_iter(self.dues.iter().filter(|due| due.at < now).map(has_start));
+        // Not in the manual of 0.2.3: two due times whose starts the store lacks, with one between, cannot be told
+        // from a scheduler that starts the job too rarely.
+        let has_two_gaps = past.windows(3).any(|dues| dues == [false, true, false]);
+        self.clock_error(now) > 0 || has_two_gaps
+    }
+
     pub(super) fn is_oldest_version(&self, host: usize) -> bool {
         self.scenario.hosts[host] == Version::V0_2_2
     }
