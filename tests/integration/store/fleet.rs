@@ -49,6 +49,8 @@ fn connect_often(server: &Server, stop: &mpsc::Receiver<()>) -> Logins {
             .ip_or_hostname(Some("127.0.0.1"))
             .tcp_port(server.port())
             .prefer_socket(false)
+            // A server whose backlog is full may drop a connection that the client takes for open.
+            .read_timeout(Some(Duration::from_secs(30)))
             .user(Some("application"))
             .pass(Some(PASSWORD));
         logins.tries += 1;
