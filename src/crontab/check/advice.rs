@@ -99,6 +99,11 @@ fn describe(wrong: &WrongStatus) -> String {
             "if that is the job, keep the key, and exit with its status: JOB; s=$?; …; exit $s"
                 .to_owned()
         }
+        Err(Obstacle::UnclearPing) => {
+            "a request that does any work has to stay as it is; for a mere ping, keep the key, and \
+             ignore its status: JOB && { PING || true; }"
+                .to_owned()
+        }
         Err(Obstacle::Parallel) => {
             "give each program an entry of its own, or keep the key and wait for the job: \
              JOB & p=$!; …; wait $p"

@@ -181,14 +181,14 @@ fn transfers_file(request: &ShellStep) -> bool {
             .any(|form| word.contains(form));
         word.starts_with('@')
             || reads_file
-            || (saves_by_default && is_url_of_file(word))
+            || (saves_by_default && names_file(word))
             || value_of_option(implies_file, word, next).is_some()
             || value_of_option(takes_file, word, next).is_some_and(is_file)
     })
 }
 
-/// Returns whether the path of a URL ends in a name such as `data.csv`.
-fn is_url_of_file(word: &str) -> bool {
+/// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.
+pub(in crate::crontab) fn names_file(word: &str) -> bool {
     let address = word.split('?').next().and_then(|url| url.split_once("://"));
     let name = address.and_then(|(_, rest)| rest.rsplit_once('/'));
     name.is_some_and(|(_, name)| name.contains('.'))

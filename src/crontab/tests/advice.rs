@@ -28,6 +28,9 @@ const REPLACEMENTS: &str = r#"
     JOB || echo failed                 => -- /bin/sh -c 'JOB || { s=$?; echo failed; exit $s; }'
     JOB || curl https://a/$?           => -- /bin/sh -c 'JOB || { s=$?; curl https://a/$s; exit $s; }'
     pg_dump db || mail ops             => -- /bin/sh -c 'pg_dump db || { s=$?; mail ops; exit $s; }'
+    JOB || echo no | mail ops          => -- /bin/sh -c 'JOB || { s=$?; echo no | mail ops; exit $s; }'
+    JOB; [ $? = 0 ] || mail ops        => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || mail ops; exit $s'
+    rsync a b && curl https://a        => --on-success 'curl https://a' -- rsync a b
     date; dump >>log; date             => -- /bin/sh -c 'date; dump >>log; s=$?; date; exit $s'
     dump; curl https://a/$?            => -- /bin/sh -c 'dump; s=$?; curl https://a/$s; exit $s'
     JOB; echo $?; /opt/other           => -- /bin/sh -c 'JOB; s=$?; echo $s; /opt/other || s=$?; exit $s'
@@ -200,6 +203,11 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         /opt/check; [ $? = 0 ] && JOB          => if that is the job
         /opt/check; if [ $? = 1 ]; then a; fi  => if that is the job
         JOB || mail ops                        => unless job is only a check
+        /opt/healthy || service app restart    => if that is the job
+        /opt/healthy || { echo down; reboot; } => if that is the job
+        pg_isready && curl https://a/run       => for a mere ping
+        ping -c1 db && wget -qO- https://a     => for a mere ping
+        /opt/check && curl https://a/cron.php  => for a mere ping
         rm -f old; rsync a b                   => if that is the job
         logger start; curl https://a/cron.php  => if that is the job
         curl https://a/health || JOB           => if that is the job

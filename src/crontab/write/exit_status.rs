@@ -8,6 +8,7 @@ mod hook;
 mod names;
 mod pipefail;
 mod script;
+mod unclear;
 
 pub(in crate::crontab) use self::cause::{Cause, Obstacle};
 use self::script::{Context, Script};

@@ -4,6 +4,7 @@ use super::cause::{Cause, Obstacle};
 use super::hook;
 use super::names::{first_program, last_program, main_program, name_of_work};
 use super::pipefail::{program_that_would_fail, shell_with_pipefail};
+use super::unclear::{may_end_with_job, may_handle_check, tests_before_program};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Parts, Role, position_of_job, role_of_step};
@@ -367,6 +368,9 @@ impl<'s, 'a> Script<'s, 'a> {
                 job: job.clone(),
                 by,
             });
+            if may_end_with_job(&parts) {
+                self.give_up(Obstacle::UnclearPing);
+            }
             let end = span_of(last.tokens).end;
             if position == Position::EndOfJob
                 && self.context.may_add_hook
@@ -406,7 +410,7 @@ impl<'s, 'a> Script<'s, 'a> {
         if !parts.handlers.iter().all(|it| it.runs_on_failure) {
             self.give_up(Obstacle::TooIntricate);
         }
-        if may_begin_with_check(parts) {
+        if may_handle_check(parts) {
             self.give_up(Obstacle::UnclearJob);
         }
         let opening = format!("{{ {}=$?; ", self.variable);
@@ -484,47 +488,6 @@ impl<'s, 'a> Script<'s, 'a> {
             self.give_up(Obstacle::TooIntricate);
         }
     }
-}
-
-/// Returns whether what fails before a `||` may be only a check, so that its failure is no failure of the job.
-fn may_begin_with_check(parts: &Parts<'_, '_>) -> bool {
-    let programs = |pipelines: &[Pipeline<'_>]| {
-        let steps = pipelines.iter().flat_map(|it| steps(it.tokens));
-        Vec::from_iter(steps.filter(|step| role_of_step(step, false) > Role::Incidental))
-    };
-    let (work, handlers) = (programs(parts.work), programs(parts.handlers));
-    // As in `/opt/is-fresh || JOB`.
-    let handler_is_job = parts.handlers.iter().any(|it| it.role() == Role::Job);
-    // As in `systemctl is-active app || systemctl restart app`.
-    let is_in_work = |handler: &ShellStep| {
-        role_of_step(handler, false) > Role::Ping
-            && work.iter().any(|it| it.program() == handler.program())
-    };
-    // As in `/opt/is-primary && JOB || echo standby`, also within a group or a script.
-    let is_chain = parts
-        .work
-        .iter()
-        .filter(|it| it.role() > Role::Incidental)
-        .count()
-        > 1
-        || (parts.work.iter().flat_map(|it| steps(it.tokens))).any(|step| {
-            step.operator_after == "&&"
-                && (is_test(&step) || role_of_step(&step, false) > Role::Incidental)
-        });
-    parts.is_guarded() || handler_is_job || handlers.iter().any(is_in_work) || is_chain
-}
-
-/// Returns whether a test among these commands decides whether a program runs, as in
-/// `CHECK; [ $? = 0 ] && JOB`. That program may be the job, and its status cannot be told from the test's.
-fn tests_before_program(commands: &[AndOr<'_>]) -> bool {
-    commands.iter().any(|command| {
-        let steps = steps(command.tokens);
-        let is_conditional = steps.iter().any(is_test) || command.tokens[0].text == "case";
-        is_conditional
-            && steps
-                .iter()
-                .any(|step| role_of_step(step, false) > Role::Ping)
-    })
 }
 
 /// Returns whether the last command of a list declares that no failure counts.

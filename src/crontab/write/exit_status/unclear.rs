@@ -1,0 +1,61 @@
+//! The structures in which dblock cannot tell the job from a check that precedes it. A check may fail
+//! on a good day, so a command that kept its status would report failures that are none.
+
+use crate::crontab::judge::doubts::is_test;
+use crate::crontab::judge::roles::{Parts, Role, names_file, role_of_step};
+use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::syntax::{AndOr, Pipeline};
+
+/// The programs that only pass a message on.
+const MESSENGERS: &str = "logger mail mailx sendmail systemd-cat";
+
+/// Returns whether what fails before a `||` may be only a check.
+pub(super) fn may_handle_check(parts: &Parts<'_, '_>) -> bool {
+    parts.is_guarded() || is_chain(parts.work) || !only_report(parts.handlers)
+}
+
+/// Returns whether one command decides whether the next runs, as in `/opt/is-primary && JOB`. That
+/// may also be within a group or a script.
+fn is_chain(work: &[Pipeline<'_>]) -> bool {
+    let programs = work.iter().filter(|it| it.role() > Role::Incidental);
+    let is_condition = |step: ShellStep| {
+        step.operator_after == "&&" && (is_test(&step) || role_of(&step) > Role::Incidental)
+    };
+    programs.count() > 1 || steps_of(work).any(is_condition)
+}
+
+/// Returns whether handlers do nothing but say that something has failed. Any other may be the job, as
+/// in `/opt/healthy || service app restart`.
+fn only_report(handlers: &[Pipeline<'_>]) -> bool {
+    steps_of(handlers).all(|step| role_of(&step) <= Role::Ping || step.is_one_of(MESSENGERS))
+}
+
+/// Returns whether the request after a `&&` may be the job, and no ping.
+pub(super) fn may_end_with_job(parts: &Parts<'_, '_>) -> bool {
+    // As in `/opt/is-primary && curl URL/cron.php`.
+    let calls_script = steps_of(parts.pings).any(|request| request.arguments().any(names_file));
+    // As in `pg_isready -h db && curl URL`. Work such as `rsync FROM TO` names more than one thing.
+    let may_only_look = |pipeline: &Pipeline<'_>| {
+        let mut programs = steps(pipeline.tokens).into_iter();
+        pipeline.role() < Role::Job && programs.all(|step| step.operands().count() <= 1)
+    };
+    calls_script || parts.work.iter().all(may_only_look)
+}
+
+/// Returns whether a test among these commands decides whether a program runs, as in
+/// `CHECK; [ $? = 0 ] && JOB`.
+pub(super) fn tests_before_program(commands: &[AndOr<'_>]) -> bool {
+    commands.iter().any(|command| {
+        let is_conditional =
+            steps(command.tokens).iter().any(is_test) || command.tokens[0].text == "case";
+        is_conditional && !only_report(&command.pipelines)
+    })
+}
+
+fn steps_of<'a>(pipelines: &'a [Pipeline<'_>]) -> impl Iterator<Item = ShellStep> + 'a {
+    pipelines.iter().flat_map(|it| steps(it.tokens))
+}
+
+fn role_of(step: &ShellStep) -> Role {
+    role_of_step(step, false)
+}
