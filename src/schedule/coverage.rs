@@ -45,7 +45,7 @@ impl ScheduleState {
         let mut gap = None;
         let mut token = last_success;
         if entry.succeeded() {
-            gap = self.follow_lines(&mut lines, due);
+            gap = self.follow_lines(&mut lines, &self.by_clock_of_store(due, entry));
             coverage.set_overrun(self.overrun_after(entry, due));
             coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
@@ -58,6 +58,15 @@ impl ScheduleState {
         lines.retain(|line| line.is_followed(self.job.now));
         coverage.set_replaced_lines(lines, token);
         (coverage, gap)
+    }
+
+    /// An interval counts by the store's clock alone, so nothing has checked that of the start's host.
+    fn by_clock_of_store(&self, due: &Due, entry: &Entry) -> Due {
+        if !due.is_interval() {
+            return due.clone();
+        }
+        let started = self.job.now - entry.held - entry.waited.unwrap_or_default();
+        due.moved(due.every.clone(), started.taken_as_host_time())
     }
 
     /// Returns the line that the alarm has followed, if a run replaces it and it is not known yet.

@@ -31,13 +31,20 @@ impl ScheduleState {
         let record = self.job.records.record(due);
         let is_first_start = record.is_some_and(|it| it.started() == due.started)
             && self.job.records.run_for(due).is_none();
-        let due_at = due.at.taken_as_store_time();
+        // Each start of an interval is its own due time, but the store expects it an interval after the last.
+        let (due_at, is_on_time) = if due.is_interval() {
+            let due_at = self.job.due_at();
+            let started = due.started.taken_as_store_time();
+            (due_at, !self.job.is_past_grace(due_at, started))
+        } else {
+            (due.at.taken_as_store_time(), due.is_on_time())
+        };
         if let Some(mut maintenance) = self.coverage.maintenance()
             && maintenance.from >= due_at + MINUTE
             && maintenance.from <= due.started.taken_as_store_time()
             && holders.iter().any(Holder::is_maintenance)
             && is_first_start
-            && due.is_on_time()
+            && is_on_time
             && !due.trigger.is_manual()
             && self.job.failed_at() < Some(due_at)
         {
@@ -115,7 +122,7 @@ impl ScheduleState {
     pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
         self.coverage.maintenance().is_some_and(|maintenance| {
             // A start comes a little after its due time.
-            first + MINUTE > maintenance.from && last < self.job.next_due(maintenance.until)
+            first + MINUTE > maintenance.from && last <= maintenance.until
         })
     }
 }
@@ -132,7 +139,7 @@ impl Maintenance {
 mod tests {
     use super::*;
     use crate::lock::{Claimant, Token};
-    use crate::schedule::fixtures::{TestKey, at, hourly, key_name, lease, now};
+    use crate::schedule::fixtures::{TestKey, at, hourly, interval, key_name, lease, now};
     use crate::schedule::{MissKind, Stage};
 
     /// Blocks a key at a minute, as version 0.2.1 does: without a record.
@@ -276,6 +283,24 @@ mod tests {
         assert_eq!(kind(&[130]), MissKind::Planned);
         assert_eq!(kind(&[]), MissKind::Lost);
         assert_eq!(kind(&[140]), MissKind::Lost, "that is past the grace");
+    }
+
+    #[test]
+    fn a_block_covers_only_those_due_times_of_an_interval_that_it_has_held_back() {
+        let kind = |blocked_at, minutes, starts: &[u32]| {
+            let mut key = TestKey::default();
+            key.run(&interval(60), 0);
+            block(&mut key, blocked_at, Some(minutes));
+            note_block(&mut key.rows, now(blocked_at));
+            for minute in starts {
+                key.arrive(&interval(*minute));
+            }
+            key.run(&interval(180), 0);
+            key.state(180).kind_of_gaps_after(StoreTime::EPOCH)
+        };
+        assert_eq!(kind(110, 50, &[]), MissKind::Planned);
+        assert_eq!(kind(125, 40, &[130]), MissKind::Planned);
+        assert_eq!(kind(70, 10, &[]), MissKind::Lost);
     }
 
     #[test]

@@ -109,26 +109,13 @@ impl ScheduleState {
         };
         let has_begun = self.job.host_of_only_run_in(gap).is_some();
         if self.job.tolerates_failure(first)
-            && !self.job.is_past_grace(first, self.start_of_run_after(last))
+            && !self.job.is_past_grace(first, self.job.next_due(last))
         {
             MissKind::Harmless
         } else if self.is_maintenance(first, last) && !has_begun {
             MissKind::Planned
         } else {
             MissKind::Lost
-        }
-    }
-
-    /// Returns when the run began that has ended a gap. Only the last success shows that it has had to
-    /// wait for longer than a minute, so an earlier one counts from its due time.
-    fn start_of_run_after(&self, last_miss: StoreTime) -> StoreTime {
-        let job = &self.job;
-        let due = job.next_due(last_miss);
-        let began = job.since() - job.records.last_duration().unwrap_or_default() - MINUTE;
-        if began + MINUTE * 2 < job.next_due(due) {
-            due.max(began)
-        } else {
-            due
         }
     }
 
@@ -268,6 +255,18 @@ mod tests {
     }
 
     #[test]
+    fn the_gap_of_an_interval_goes_by_the_clock_of_the_store() {
+        let gap = |minute_of_host, minute| {
+            let mut key = TestKey::default();
+            key.run(&interval(60), 0);
+            key.check_out(&lease(2, 0), 0, &interval(minute_of_host), minute);
+            key.state(minute).missed().map(|gap| gap.first)
+        };
+        assert_eq!(gap(180, 120), None);
+        assert_eq!(gap(120, 180), Some(at(120)));
+    }
+
+    #[test]
     fn a_success_is_lost_if_the_records_end_before_it_or_have_a_gap_in_its_place() {
         let is_lost = |successes: &[u32], known| {
             let state = TestKey::with_successes(successes).state(400);
@@ -348,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_grace_excuses_a_gap_only_if_the_next_run_begins_within_it() {
+    fn a_long_grace_excuses_a_gap_only_if_the_next_success_was_due_within_it() {
         let kind = |success| {
             let mut key = TestKey::default();
             for minute in [60, success] {
@@ -358,7 +357,7 @@ mod tests {
             }
             key.state(success).kind_of_gaps_after(StoreTime::EPOCH)
         };
-        assert_eq!([240, 260].map(kind), [MissKind::Harmless, MissKind::Lost]);
+        assert_eq!([240, 300].map(kind), [MissKind::Harmless, MissKind::Lost]);
     }
 
     #[test]

@@ -90,6 +90,7 @@ fn second_in_a_day<'a>(
     let is_repeat = |first: &Mail, second: &Mail| {
         let span = first.at..second.at;
         // Another cause may begin or end between the two, and a host without its files knows nothing.
+        // Nor does the store after `retire`.
         let mut others = log
             .outages
             .iter()
@@ -97,7 +98,8 @@ fn second_in_a_day<'a>(
             .chain(log.blocks.iter().map(|it| &it.life));
         let has_changed = others.any(|other| {
             other != cause && (span.contains(&other.start) || span.contains(&other.end))
-        }) || log.restores.iter().any(|it| span.contains(&it.end))
+        }) || (log.commands.iter()).any(|it| it.name == "retire" && span.contains(&it.at))
+            || log.restores.iter().any(|it| span.contains(&it.end))
             || log
                 .downtimes
                 .iter()

@@ -33,7 +33,8 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     }
     // schedules.md: "A wrong clock may cause one extra run." dblock-retire(1): the store forgets the job.
     // schedules.md: with an interval, "the due time is the moment at which the host started the job".
-    let is_own_due_time = job.is_interval && run.by == Starter::Terminal;
+    let is_own_due_time =
+        job.is_interval && (run.by == Starter::Terminal || truth.is_held_up_by_script(run));
     if truth.clock_error(now) > 0 || truth.removed_at() < now || is_own_due_time {
         return None;
     }

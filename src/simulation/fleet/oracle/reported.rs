@@ -42,10 +42,11 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
 fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
     // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
     // failure only if no run succeeds within that grace."
+    // Not in the manual of 0.2.3: the store keeps no beginnings of earlier runs, so a late run counts from its due time.
     let within_grace = due.at..due.at + due.grace + MINUTE;
     let has_timely_success = truth
         .successes()
-        .any(|run| within_grace.contains(&run.life.start));
+        .any(|run| within_grace.contains(&run.life.start.min(run.due.max(due.at))) && run.life.start >= due.at);
     if due.grace >= 2 * truth.job.period
         && (has_timely_success || truth.is_settled_in(within_grace))
     {

@@ -272,8 +272,31 @@ impl<'a> Truth<'a> {
         let past = Vec::from_iter(self.dues.iter().filter(|due| due.at < now).map(has_start));
         // Not in the manual of 0.2.3: two due times whose starts the store lacks, with one between, cannot be told
         // from a scheduler that starts the job too rarely.
-        let has_two_gaps = past.windows(3).any(|dues| dues == [false, true, false]);
-        self.clock_error(now) > 0 || has_two_gaps
+        // The journal has six due times that had a start.
+        let starts = Vec::from_iter((0..past.len()).filter(|at| past[*at]));
+        let oldest = starts.len().checked_sub(6).map_or(0, |at| starts[at]);
+        let has_two_gaps = past[oldest..].windows(3).any(|dues| dues == [false, true, false]);
+        // dblock-status(1): a MISMATCH is a job that "is started at times that do not match its --every".
+        let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
+        self.clock_error(now) > 0 || has_two_gaps || self.starts.iter().filter(is_late).count() > 1
+    }
+
+    /// Returns whether trouble with the earlier steps of a script has put a start off beyond its grace.
+    fn is_late_step(&self, start: &Start) -> bool {
+        let mut events = self.scenario.events.iter();
+        let due = self.dues.iter().find(|due| due.at == start.due);
+        self.scenario.is_script
+            && start.by == Starter::Cron
+            && events.any(|(at, _)| *at < start.life.start)
+            && due.is_some_and(|due| start.life.start > due.at + due.grace)
+    }
+
+    /// Returns whether the earlier steps of a script have put the start of a run off by half a period.
+    pub(super) fn is_held_up_by_script(&self, run: &Run) -> bool {
+        let is_its_start = |it: &&&Start| it.host == run.host && it.life.contains(&run.life.start);
+        let starts = self.starts.iter().filter(is_its_start);
+        self.scenario.is_script
+            && starts.into_iter().any(|start| start.life.start - run.due >= self.job.period / 2)
     }
 
     pub(super) fn is_oldest_version(&self, host: usize) -> bool {
