@@ -95,15 +95,7 @@ fn describe(wrong: &WrongStatus) -> String {
              --success-exit that was meant for {program}, and use a file in place of the pipe: \
              JOB >FILE; s=$?; …; exit $s"
         ),
-        Err(Obstacle::UnclearJob) => {
-            "if that is the job, keep the key, and exit with its status: JOB; s=$?; …; exit $s"
-                .to_owned()
-        }
-        Err(Obstacle::UnclearPing) => {
-            "a request that does any work has to stay as it is; for a mere ping, keep the key, and \
-             ignore its status: JOB && { PING || true; }"
-                .to_owned()
-        }
+        Err(Obstacle::UnclearJob) => remedy_in_outline(&wrong.cause),
         Err(Obstacle::Parallel) => {
             "give each program an entry of its own, or keep the key and wait for the job: \
              JOB & p=$!; …; wait $p"
@@ -115,6 +107,22 @@ fn describe(wrong: &WrongStatus) -> String {
         }
     };
     format!("{finding}; {remedy}")
+}
+
+/// Returns what to do if only the user knows which program is the job.
+fn remedy_in_outline(cause: &Cause) -> String {
+    let (job, outline) = match cause {
+        Cause::Ping { .. } => {
+            return "a request that does any work has to stay as it is; for a mere ping, keep the key, \
+                    and move the request to --on-success once every host has dblock 0.2.4 or newer"
+                .to_owned();
+        }
+        Cause::Handled { job, .. } => (job, "JOB || { s=$?; …; exit $s; }"),
+        Cause::Replaced { job, .. }
+        | Cause::Background { job }
+        | Cause::RedirectionOfBash { job } => (job, "JOB; s=$?; …; exit $s"),
+    };
+    format!("if {job} is the job, keep the key, and exit with its status: {outline}")
 }
 
 fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {

@@ -146,7 +146,7 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> R
 }
 
 /// Returns whether a command keeps its standard output in a file other than a log.
-fn writes_file(tokens: &[ShellToken]) -> bool {
+pub(in crate::crontab) fn writes_file(tokens: &[ShellToken]) -> bool {
     tokens.windows(2).any(|pair| {
         let [operator, file] = pair else { return false };
         operator.redirects_output() && is_file(&file.text) && !file.text.contains("log")

@@ -31,6 +31,9 @@ const REPLACEMENTS: &str = r#"
     JOB || echo no | mail ops          => -- /bin/sh -c 'JOB || { s=$?; echo no | mail ops; exit $s; }'
     JOB; [ $? = 0 ] || mail ops        => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || mail ops; exit $s'
     rsync a b && curl https://a        => --on-success 'curl https://a' -- rsync a b
+    pg_dumpall >/b/d && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'pg_dumpall >/b/d'
+    JOB >log || tail log | mail ops    => -- /bin/sh -c 'JOB >log || { s=$?; tail log | mail ops; exit $s; }'
+    JOB; curl https://a/cron.php       => -- /bin/sh -c 'JOB; s=$?; curl https://a/cron.php || s=$?; exit $s'
     date; dump >>log; date             => -- /bin/sh -c 'date; dump >>log; s=$?; date; exit $s'
     dump; curl https://a/$?            => -- /bin/sh -c 'dump; s=$?; curl https://a/$s; exit $s'
     JOB; echo $?; /opt/other           => -- /bin/sh -c 'JOB; s=$?; echo $s; /opt/other || s=$?; exit $s'
@@ -194,25 +197,27 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         sh -c "JOB $X; echo done"              => into a script
         JOB | sed 10q                          => with pipefail, sed could
         f=$(ls | head -1) && JOB $f | logger   => with pipefail, head could
-        JOB || /opt/page                       => if that is the job
-        /opt/is-primary && JOB || echo standby => if that is the job
-        pg_isready && JOB || echo standby      => if that is the job
-        (/opt/check && JOB) || echo standby    => if that is the job
-        flock /l -c 'a && JOB' || echo standby => if that is the job
-        git diff --quiet || git commit -am x   => if that is the job
-        /opt/check; [ $? = 0 ] && JOB          => if that is the job
-        /opt/check; if [ $? = 1 ]; then a; fi  => if that is the job
+        JOB || /opt/page                       => is the job, keep
+        /opt/is-primary && JOB || echo standby => is the job, keep
+        pg_isready && JOB || echo standby      => is the job, keep
+        (/opt/check && JOB) || echo standby    => is the job, keep
+        flock /l -c 'a && JOB' || echo standby => is the job, keep
+        git diff --quiet || git commit -am x   => is the job, keep
+        /opt/check; [ $? = 0 ] && JOB          => is the job, keep
+        /opt/check; if [ $? = 1 ]; then a; fi  => is the job, keep
         JOB || mail ops                        => unless job is only a check
-        /opt/healthy || service app restart    => if that is the job
-        /opt/healthy || { echo down; reboot; } => if that is the job
+        /opt/healthy || service app restart    => is the job, keep
+        /opt/healthy || { echo down; reboot; } => is the job, keep
         pg_isready && curl https://a/run       => for a mere ping
-        ping -c1 db && wget -qO- https://a     => for a mere ping
+        borgmatic && wget -qO- https://a       => for a mere ping
+        JOB && curl https://a/x.php || echo no => if job fails, dblock sees
+        JOB; [ $? = 0 ] && curl https://a/x.php => is the job, keep
         /opt/check && curl https://a/cron.php  => for a mere ping
-        rm -f old; rsync a b                   => if that is the job
-        logger start; curl https://a/cron.php  => if that is the job
-        curl https://a/health || JOB           => if that is the job
-        test -f x && JOB || echo skipped       => if that is the job
-        test -f x && JOB; echo done            => if that is the job
+        rm -f old; rsync a b                   => is the job, keep
+        logger start; curl https://a/cron.php  => is the job, keep
+        curl https://a/health || JOB           => is the job, keep
+        test -f x && JOB || echo skipped       => is the job, keep
+        test -f x && JOB; echo done            => is the job, keep
         for d in a b; do JOB $d | gzip; done   => status of gzip, not of job
         bash -c 'JOB | ts; a ${PIPESTATUS[0]}' => into a script
         bash -c 'JOB | ts; exit $PIPESTATUS'   =>

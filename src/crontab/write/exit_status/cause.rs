@@ -22,8 +22,6 @@ pub(in crate::crontab) enum Obstacle {
     FailsUnderPipefail(String),
     /// Another of its programs may be the job, or a test decides whether the job runs.
     UnclearJob,
-    /// The request at its end may be the job.
-    UnclearPing,
     /// Several commands run at the same time.
     Parallel,
     /// The quoting or the operators allow no change that is certain to keep the meaning.

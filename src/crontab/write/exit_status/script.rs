@@ -4,7 +4,7 @@ use super::cause::{Cause, Obstacle};
 use super::hook;
 use super::names::{first_program, last_program, main_program, name_of_work};
 use super::pipefail::{program_that_would_fail, shell_with_pipefail};
-use super::unclear::{may_end_with_job, may_handle_check, tests_before_program};
+use super::unclear::{calls_script, may_end_with_job, may_handle_check, tests_before_program};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Parts, Role, position_of_job, role_of_step};
@@ -271,7 +271,8 @@ impl<'s, 'a> Script<'s, 'a> {
             let only_reports = self.reads_status(command) || (has_read_status && has_test);
             // A further job counts too. So does any program at the end, whose failure has always counted.
             let is_further_job = command.role() == Role::Job && !has_test;
-            let is_last_program = at + 1 == later.len() && command.role() > Role::Ping;
+            let does_work = command.role() > Role::Ping || calls_script(&command.pipelines);
+            let is_last_program = at + 1 == later.len() && does_work;
             let counts =
                 (is_further_job || is_last_program) && !only_reports && command.ampersand.is_none();
             end = span_of(command.tokens).end;
@@ -362,14 +363,13 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
         let job = name_of_work(and_or);
+        // A failure that is hidden is the graver cause, so it is found first.
+        self.handlers(&parts, job.clone(), position);
         if let (Some(first), Some(last)) = (parts.pings.first(), parts.pings.last()) {
             let by = last_program(last.tokens);
-            self.found(Cause::Ping {
-                job: job.clone(),
-                by,
-            });
+            self.found(Cause::Ping { job, by });
             if may_end_with_job(&parts) {
-                self.give_up(Obstacle::UnclearPing);
+                self.give_up(Obstacle::UnclearJob);
             }
             let end = span_of(last.tokens).end;
             if position == Position::EndOfJob
@@ -384,7 +384,6 @@ impl<'s, 'a> Script<'s, 'a> {
                 self.edits.insert(end, " || true; }");
             }
         }
-        self.handlers(&parts, job, position);
     }
 
     /// Turns `JOB || HANDLER` into `JOB || { s=$?; HANDLER; exit $s; }`.

@@ -2,12 +2,12 @@
 //! on a good day, so a command that kept its status would report failures that are none.
 
 use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Parts, Role, names_file, role_of_step};
+use crate::crontab::judge::roles::{Parts, Role, names_file, role_of_step, writes_file};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline};
 
 /// The programs that only pass a message on.
-const MESSENGERS: &str = "logger mail mailx sendmail systemd-cat";
+const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
 
 /// Returns whether what fails before a `||` may be only a check.
 pub(super) fn may_handle_check(parts: &Parts<'_, '_>) -> bool {
@@ -27,19 +27,25 @@ fn is_chain(work: &[Pipeline<'_>]) -> bool {
 /// Returns whether handlers do nothing but say that something has failed. Any other may be the job, as
 /// in `/opt/healthy || service app restart`.
 fn only_report(handlers: &[Pipeline<'_>]) -> bool {
-    steps_of(handlers).all(|step| role_of(&step) <= Role::Ping || step.is_one_of(MESSENGERS))
+    let reports = |step: ShellStep| role_of(&step) <= Role::Ping || step.is_one_of(MESSENGERS);
+    steps_of(handlers).all(reports) && !calls_script(handlers)
+}
+
+/// Returns whether a request has a URL such as `…/cron.php`, which may well do work.
+pub(super) fn calls_script(pipelines: &[Pipeline<'_>]) -> bool {
+    steps_of(pipelines).any(|step| role_of(&step) == Role::Ping && step.arguments().any(names_file))
 }
 
 /// Returns whether the request after a `&&` may be the job, and no ping.
 pub(super) fn may_end_with_job(parts: &Parts<'_, '_>) -> bool {
-    // As in `/opt/is-primary && curl URL/cron.php`.
-    let calls_script = steps_of(parts.pings).any(|request| request.arguments().any(names_file));
     // As in `pg_isready -h db && curl URL`. Work such as `rsync FROM TO` names more than one thing.
     let may_only_look = |pipeline: &Pipeline<'_>| {
         let mut programs = steps(pipeline.tokens).into_iter();
-        pipeline.role() < Role::Job && programs.all(|step| step.operands().count() <= 1)
+        pipeline.role() < Role::Job
+            && !writes_file(pipeline.tokens)
+            && programs.all(|step| step.operands().count() <= 1)
     };
-    calls_script || parts.work.iter().all(may_only_look)
+    calls_script(parts.pings) || (parts.work.iter().all(may_only_look) && !calls_script(parts.work))
 }
 
 /// Returns whether a test among these commands decides whether a program runs, as in

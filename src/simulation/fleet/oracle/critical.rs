@@ -162,7 +162,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
             let has_seen_it = lost.is_some_and(|run| truth.knows_of_loss(page.host, run, now));
             // Not in the manual of 0.2.3: the store does not keep when an overdue job got new times, so the next
             // of them counts as missed even if it lies before the edit.
-            let is_edited = (truth.edits()).any(|at| lost.is_some_and(|run| run.life.end < at) && at < now);
+            let is_edited =
+                (truth.edits()).any(|at| lost.is_some_and(|run| run.life.end < at) && at < now);
             return (has_seen_it && !is_edited)
                 .then_some("a success that a restore has lost is critical");
         }

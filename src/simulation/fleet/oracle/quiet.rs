@@ -98,7 +98,8 @@ fn second_in_a_day<'a>(
             .chain(log.blocks.iter().map(|it| &it.life));
         let has_changed = others.any(|other| {
             other != cause && (span.contains(&other.start) || span.contains(&other.end))
-        }) || (log.commands.iter()).any(|it| it.name == "retire" && span.contains(&it.at))
+        }) || (log.commands.iter())
+            .any(|it| it.name == "retire" && span.contains(&it.at))
             || log.restores.iter().any(|it| span.contains(&it.end))
             || log
                 .downtimes

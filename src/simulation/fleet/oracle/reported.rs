@@ -44,9 +44,9 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     // failure only if no run succeeds within that grace."
     // Not in the manual of 0.2.3: the store keeps no beginnings of earlier runs, so a late run counts from its due time.
     let within_grace = due.at..due.at + due.grace + MINUTE;
-    let has_timely_success = truth
-        .successes()
-        .any(|run| within_grace.contains(&run.life.start.min(run.due.max(due.at))) && run.life.start >= due.at);
+    let has_timely_success = truth.successes().any(|run| {
+        within_grace.contains(&run.life.start.min(run.due.max(due.at))) && run.life.start >= due.at
+    });
     if due.grace >= 2 * truth.job.period
         && (has_timely_success || truth.is_settled_in(within_grace))
     {

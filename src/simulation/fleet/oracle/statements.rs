@@ -178,7 +178,9 @@ fn check_advised_runs(truth: &Truth<'_>, verdict: &mut Verdict) {
         let mut earlier = truth
             .runs_for(run.due)
             .filter(|it| it.life.end <= now && !truth.is_forgotten(it.life.end, now));
-        if earlier.any(|it| it.end == RunEnd::Succeeded && it.is_recorded && !truth.is_ahead_of_time(it)) {
+        if earlier
+            .any(|it| it.end == RunEnd::Succeeded && it.is_recorded && !truth.is_ahead_of_time(it))
+        {
             verdict.add(
                 (5, "an advised command repeats a finished run"),
                 now,

@@ -275,7 +275,9 @@ impl<'a> Truth<'a> {
         // The journal has six due times that had a start.
         let starts = Vec::from_iter((0..past.len()).filter(|at| past[*at]));
         let oldest = starts.len().checked_sub(6).map_or(0, |at| starts[at]);
-        let has_two_gaps = past[oldest..].windows(3).any(|dues| dues == [false, true, false]);
+        let has_two_gaps = past[oldest..]
+            .windows(3)
+            .any(|dues| dues == [false, true, false]);
         // dblock-status(1): a MISMATCH is a job that "is started at times that do not match its --every".
         let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
         self.clock_error(now) > 0 || has_two_gaps || self.starts.iter().filter(is_late).count() > 1
@@ -296,7 +298,9 @@ impl<'a> Truth<'a> {
         let is_its_start = |it: &&&Start| it.host == run.host && it.life.contains(&run.life.start);
         let starts = self.starts.iter().filter(is_its_start);
         self.scenario.is_script
-            && starts.into_iter().any(|start| start.life.start - run.due >= self.job.period / 2)
+            && starts
+                .into_iter()
+                .any(|start| start.life.start - run.due >= self.job.period / 2)
     }
 
     pub(super) fn is_oldest_version(&self, host: usize) -> bool {
