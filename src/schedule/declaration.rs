@@ -133,6 +133,10 @@ pub(crate) fn declare(
     records.set_grace(job.grace);
     records.set_latest_start(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
+    if let Some(mut declared) = ScheduleState::of(rows, now) {
+        declared.keep_verdict_on_maintenance(&stored);
+        declared.coverage.write(rows, now);
+    }
 }
 
 impl ScheduleState {
@@ -261,6 +265,24 @@ mod tests {
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 200);
         assert!(key.state(200).job.is_overdue());
+    }
+
+    #[test]
+    fn new_times_leave_it_as_it_was_whether_maintenance_excuses_an_overdue_job() {
+        use crate::lock::{Claimant, Token, rules};
+
+        let is_excused = |ended_at, blocked_at| {
+            let mut key = TestKey::default();
+            key.check_out(&fixtures::lease(1, 0), 0, &hourly(60), ended_at);
+            let (length, who) = (Some(Duration::from_secs(6000)), Claimant::default());
+            let name = fixtures::key_name();
+            rules::block(&mut key.rows, &name, length, &who, Token(9), now(blocked_at));
+            crate::schedule::note_block(&mut key.rows, now(blocked_at));
+            declare_on(&mut key, "web-1", AT_HALF_PAST, 160);
+            key.state(160).excusing_maintenance().is_some()
+        };
+        assert!(is_excused(60, 110), "the new times begin before the block");
+        assert!(!is_excused(100, 125), "they begin within it");
     }
 
     #[test]

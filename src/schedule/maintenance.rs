@@ -53,6 +53,24 @@ impl ScheduleState {
         }
     }
 
+    /// New times move the first due time that an overdue job has missed. Whether maintenance has covered
+    /// it was settled by the times `before`, because cron has gone by those.
+    pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
+        let Some(mut maintenance) = self.coverage.maintenance() else {
+            return;
+        };
+        let (old, new) = (before.job.due_at(), self.job.due_at());
+        if !before.job.is_overdue() {
+            return;
+        }
+        match (before.is_maintenance(old, old), self.is_maintenance(new, new)) {
+            (true, false) => maintenance.from = maintenance.from.min(new),
+            (false, true) => maintenance = maintenance.after_failure(new),
+            _ => {}
+        }
+        self.coverage.set_maintenance(Some(maintenance));
+    }
+
     fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
         let known = self.coverage.maintenance();
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {

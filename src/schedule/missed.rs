@@ -129,6 +129,7 @@ impl ScheduleState {
         let first = match due.calendar() {
             Some(calendar) => self
                 .first_due_time_in_own_zone(calendar)
+                .or_else(|| self.started_due_time_before(due))
                 .unwrap_or_else(|| calendar.next(self.job.due_at().just_before())),
             None => self.job.due_at(),
         };
@@ -136,6 +137,15 @@ impl ScheduleState {
         // A repeated call brings the same gap again.
         let is_new = gap.last > self.missed().unwrap_or_default().last;
         is_new.then_some(gap)
+    }
+
+    /// Returns the first due time without a success, if a host has started the job for it, and the start
+    /// for `due` is too far from it to take its place. No edit takes such a loss back.
+    fn started_due_time_before(&self, due: &Due) -> Option<StoreTime> {
+        let first = self.job.due_at();
+        let mut records = self.job.records.due_times().iter();
+        let was_started = records.any(|it| it.stamp.at.taken_as_store_time() == first && !it.is_settled());
+        (was_started && first + due.spacing() / 2 < due.at.taken_as_store_time()).then_some(first)
     }
 
     /// A job is declared in the zone in which it is due last. Its first success may show that it was
@@ -175,7 +185,8 @@ impl Missed {
             Every::Calendar(calendar) => {
                 let due_times = successors(Some(first), |at| Some(calendar.next(*at)));
                 let counted = due_times.take_while(|at| *at <= end).take(MISSED_MAX);
-                (counted.count() as u64, calendar.last(end))
+                // After an edit, `first` is a time of the old calendar.
+                (counted.count() as u64, calendar.last(end).max(first))
             }
         };
         Some(Self {
@@ -200,7 +211,7 @@ mod tests {
     use super::*;
     use crate::records::mark_gap_notified;
     use crate::schedule::check_out::note_unscheduled;
-    use crate::schedule::fixtures::{TestKey, at, exited, hourly, interval, lease, now};
+    use crate::schedule::fixtures::{TestKey, at, exited, hourly, interval, lease, now, start_of_line};
 
     #[test]
     fn successes_in_a_row_leave_no_gap() {
@@ -264,6 +275,19 @@ mod tests {
         };
         assert_eq!(gap(180, 120), None);
         assert_eq!(gap(120, 180), Some(at(120)));
+    }
+
+    #[test]
+    fn an_edit_hides_a_due_time_only_if_no_host_has_started_it() {
+        let gap = |has_failed| {
+            let mut key = TestKey::with_successes(&[60]);
+            if has_failed {
+                key.run(&hourly(120), 3);
+            }
+            key.run(&start_of_line("web-1", "50 * * * *", 170), 0);
+            key.state(171).missed().map(|gap| (gap.first, gap.last))
+        };
+        assert_eq!([false, true].map(gap), [None, Some((at(120), at(120)))]);
     }
 
     #[test]
