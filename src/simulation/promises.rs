@@ -5,7 +5,7 @@ use super::world::World;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
 use crate::lease::call::{Call, Reply};
-use crate::lock::{Ending, Grant, State};
+use crate::lock::{Ending, Grant, INTENT_SLOT, State};
 use crate::records::Condition;
 use crate::schedule::{Every, SkipReason};
 use crate::store::{Released, Renewed};
@@ -96,7 +96,9 @@ impl World {
         let mut truth = self.runs[id].truth;
         match (call, reply) {
             (Call::Renew(grant, _), Reply::Renewed(Ok(Renewed::Extended))) => {
-                let holds = self.state(grant).is_some() && !truth.revoked && !truth.released;
+                // A waiting writer has a second lease, which outlasts the job's if its removal has failed.
+                let has_ended = (truth.revoked || truth.released) && grant.slot != INTENT_SLOT;
+                let holds = self.state(grant).is_some() && !has_ended;
                 self.require("only a lease that is held is renewed", holds);
             }
             (Call::Release(grant, ..), Reply::Released(Ok(answer))) => {
