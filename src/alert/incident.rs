@@ -9,7 +9,7 @@ use super::legacy;
 use super::memory::Causes;
 use super::notification::{Notification, Problem};
 use super::sent::Sent;
-use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Symptom, Trouble};
+use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Trouble};
 use crate::records::{LedgerEntry, SentAs};
 use crate::system::moment::StoreTime;
 
@@ -82,7 +82,7 @@ impl Incident<'_> {
             (_, Running | Well) if legacy::would_contradict_recovery(sent, facts) => {}
             (_, Running) if !self.has_succeeded_since() => {}
             // New times, a longer grace or `gc` may leave a job that is merely due.
-            (_, Well) if sent.kind().is_some_and(|kind| kind.policy().symptom != Symptom::Other)
+            (_, Well) if sent.kind().is_some_and(Trouble::means_lack_of_success)
                 && facts.is_due() && !self.has_succeeded_since() && !self.is_closed() => {}
             (Sent::Nothing, Running | Well) => self.send_unconfirmed_incident(),
             // A run in progress has no result yet. But if `alert` and the job always start together,

@@ -276,7 +276,14 @@ mod tests {
             key.check_out(&fixtures::lease(1, 0), 0, &hourly(60), ended_at);
             let (length, who) = (Some(Duration::from_secs(6000)), Claimant::default());
             let name = fixtures::key_name();
-            rules::block(&mut key.rows, &name, length, &who, Token(9), now(blocked_at));
+            rules::block(
+                &mut key.rows,
+                &name,
+                length,
+                &who,
+                Token(9),
+                now(blocked_at),
+            );
             crate::schedule::note_block(&mut key.rows, now(blocked_at));
             declare_on(&mut key, "web-1", AT_HALF_PAST, 160);
             key.state(160).excusing_maintenance().is_some()

@@ -63,7 +63,10 @@ impl ScheduleState {
         if !before.job.is_overdue() {
             return;
         }
-        match (before.is_maintenance(old, old), self.is_maintenance(new, new)) {
+        match (
+            before.is_maintenance(old, old),
+            self.is_maintenance(new, new),
+        ) {
             (true, false) => maintenance.from = maintenance.from.min(new),
             (false, true) => maintenance = maintenance.after_failure(new),
             _ => {}

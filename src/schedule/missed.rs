@@ -43,7 +43,13 @@ impl ScheduleState {
         let job = &self.job;
         // A resolution leaves a due time open that is within its grace, which may be that of the success.
         let resolution = job.records.resolution.as_ref();
-        if resolution.is_some_and(|it| it.at >= at) && job.due_at() > at {
+        // With an interval, a success also covers a due time that the store has expected a little later.
+        let reach = if job.calendar.is_some() {
+            Duration::ZERO
+        } else {
+            job.interval() / 2
+        };
+        if resolution.is_some_and(|it| it.at >= at) && job.due_at() > at + reach {
             return false;
         }
         // The job has become known anew since then, as after `retire`.
@@ -144,7 +150,8 @@ impl ScheduleState {
     fn started_due_time_before(&self, due: &Due) -> Option<StoreTime> {
         let first = self.job.due_at();
         let mut records = self.job.records.due_times().iter();
-        let was_started = records.any(|it| it.stamp.at.taken_as_store_time() == first && !it.is_settled());
+        let was_started =
+            records.any(|it| it.stamp.at.taken_as_store_time() == first && !it.is_settled());
         (was_started && first + due.spacing() / 2 < due.at.taken_as_store_time()).then_some(first)
     }
 
@@ -211,7 +218,9 @@ mod tests {
     use super::*;
     use crate::records::mark_gap_notified;
     use crate::schedule::check_out::note_unscheduled;
-    use crate::schedule::fixtures::{TestKey, at, exited, hourly, interval, lease, now, start_of_line};
+    use crate::schedule::fixtures::{
+        TestKey, at, exited, hourly, interval, lease, now, start_of_line,
+    };
 
     #[test]
     fn successes_in_a_row_leave_no_gap() {

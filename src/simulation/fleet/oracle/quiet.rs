@@ -66,6 +66,7 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
         .any(|run| {
             let is_usual = run.due == start.due
                 && run.end == RunEnd::Succeeded
+                && run.is_recorded
                 && run.life.end - run.life.start <= 2 * truth.job.length
                 && run.by == start.by;
             !is_usual && (run.due == start.due || overlap(&run.life, &since))

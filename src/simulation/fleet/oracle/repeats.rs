@@ -19,7 +19,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
 fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> {
     let (job, now) = (truth.job, run.life.start);
     // operating.md: after a restore, "a host that starts it again runs it again, even with --at-most-once".
-    // jobs.md: "The command cannot be executed: runs again".
+    // jobs.md: if "The command cannot be executed", it "runs again".
     let counts = |it: &&&Run| {
         it.due == run.due
             && it.by != Starter::OtherCommand
@@ -45,10 +45,15 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     // "With an interval, the success before it no longer makes hosts skip the job."
     let is_released = |it: &Run| {
         // Not in the manual of 0.2.3: a block turns such a run away only after its grant, so that is enough.
-        let others = truth.starts.iter().filter(|it| it.by == Starter::OtherCommand);
+        let others = truth
+            .starts
+            .iter()
+            .filter(|it| it.by == Starter::OtherCommand);
         let its_runs = before.iter().filter(|it| it.by == Starter::OtherCommand);
         let releases = truth.commands("force-release").map(|command| command.at);
-        let mut moments = releases.chain(others.map(|other| other.life.start)).chain(its_runs.map(|run| run.life.start));
+        let mut moments = releases
+            .chain(others.map(|other| other.life.start))
+            .chain(its_runs.map(|run| run.life.start));
         job.is_interval && moments.any(|at| (it.life.end..=now).contains(&at))
     };
     if earlier

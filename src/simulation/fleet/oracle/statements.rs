@@ -114,7 +114,11 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
         })
     };
     let has_lost_one = truth.dues.iter().any(|due| due.at < now && is_lost(due));
-    if sent.event == "missed" && !has_lost_one && !is_restored {
+    // schedules.md: a job that you "move to a later time becomes overdue too, unless you let the store know".
+    let is_undeclared = truth
+        .edits()
+        .any(|at| at < now && truth.has_undeclared_edit(at + MINUTE));
+    if sent.event == "missed" && !has_lost_one && !is_restored && !is_undeclared {
         return Some("a due time with a success is called missed");
     }
     // dblock-status(1): "Either no host has started it, or none could reach the store."
