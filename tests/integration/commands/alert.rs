@@ -368,7 +368,7 @@ fn text_reaches_the_command_as_data() {
 }
 
 #[test]
-fn each_host_reports_an_outage_and_its_end_once() {
+fn slow_each_host_reports_an_outage_and_its_end_once() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));

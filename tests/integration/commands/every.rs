@@ -10,7 +10,7 @@ use crate::support::running::Running;
 use crate::support::store::TestStore;
 
 on_every_store!(
-    each_tick_has_one_success_whatever_hosts_and_clocks_do,
+    slow_each_tick_has_one_success_whatever_hosts_and_clocks_do,
     a_tick_is_not_lost_with_the_host_that_runs_it,
     a_job_that_fails_is_run_by_the_next_host,
     a_job_that_was_told_to_stop_is_run_by_the_next_host,
@@ -41,7 +41,7 @@ fn host(store: &TestStore, job: &str) -> Running {
 
 /// Three hosts, whose clocks are 0.4 s, 30 s and 5 min apart. At every third tick, the first one
 /// dies in the middle of its run.
-fn each_tick_has_one_success_whatever_hosts_and_clocks_do(store: &TestStore) {
+fn slow_each_tick_has_one_success_whatever_hosts_and_clocks_do(store: &TestStore) {
     const TICKS: usize = 20;
     let runs = store.file("runs");
     let job = format!("echo >> '{}'", runs.display());

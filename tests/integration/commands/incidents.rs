@@ -511,7 +511,7 @@ fn a_host_without_a_memory_takes_a_restore_for_a_job_that_was_not_tried() {
 }
 
 #[test]
-fn cron_mails_an_outage_once_a_day_for_each_job_and_host() {
+fn slow_cron_mails_an_outage_once_a_day_for_each_job_and_host() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));

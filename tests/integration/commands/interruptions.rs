@@ -460,7 +460,7 @@ fn a_long_job_is_not_stuck_because_a_frequent_one_shares_its_lock() {
 }
 
 #[test]
-fn runs_that_were_stopped_are_no_failures() {
+fn slow_runs_that_were_stopped_are_no_failures() {
     for store in [TestStore::embedded(), TestStore::on_server()] {
         let fleet = Fleet::on(store);
         let report = fleet.store.file("report");
@@ -491,7 +491,7 @@ fn runs_that_were_stopped_are_no_failures() {
 }
 
 #[test]
-fn a_service_is_not_stuck_because_it_has_been_restarted() {
+fn slow_a_service_is_not_stuck_because_it_has_been_restarted() {
     let (clock, server) = server_with_a_false_clock();
     let fleet = Fleet::under(clock, TestStore::on(&server));
     let service = || {

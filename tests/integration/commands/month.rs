@@ -307,7 +307,7 @@ impl Month<'_> {
 }
 
 #[test]
-fn each_event_of_an_ordinary_month_causes_the_messages_that_are_wanted() {
+fn slow_each_event_of_an_ordinary_month_causes_the_messages_that_are_wanted() {
     let clock = FalseClock::new();
     clock.set_to(moment("01 00:00").as_second());
     let server = Server::start_under(&clock, "UTC");

@@ -8,7 +8,7 @@ use crate::support::fleet::{Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet};
 use crate::support::running::Running;
 use crate::support::{assert_in_time, wait};
 
-on_every_fleet!(timing_jobs_run_on_the_first_preferred_host_that_is_up);
+on_every_fleet!(timing_slow_jobs_run_on_the_first_preferred_host_that_is_up);
 
 const JOBS: usize = 3;
 
@@ -20,7 +20,7 @@ fn start(fleet: &Fleet, host: &str, prefer: &str, options: &str) -> Running {
         .start()
 }
 
-fn timing_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
+fn timing_slow_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
     let every = due_half_a_day_ago();
     for (round, hosts) in [&["web-3", "web-2", "web-1"][..], &["web-3", "web-2"]]
         .iter()

@@ -12,7 +12,7 @@ use crate::support::dblock::{Dblock, Output};
 use crate::support::process::Process;
 use crate::support::proxy::Proxy;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, on_every_store, on_one_store, wait};
+use crate::support::{assert_in_time, assert_promise, on_every_store, on_one_store, wait};
 
 on_every_store!(
     the_job_has_no_descriptor_of_dblocks,
@@ -641,34 +641,32 @@ fn timing_a_whole_run_takes_five_round_trips() {
     // MySQL needs more round trips for a password that it has not cached.
     store.dblock().arg("status").run().code(0);
     let proxy = Proxy::start(store.database().server().port());
-    for _ in 0..3 {
-        let (connections, turns) = (proxy.connections(), proxy.round_trips());
-        let run = store
-            .run("k")
-            .env("DBLOCK_URL", store.database().url_at(proxy.port()));
+    let round_trips_of_run = |status| {
+        let (connections, round_trips) = (proxy.connections(), proxy.round_trips());
+        let run = store.run("k");
+        let run = run.env("DBLOCK_URL", store.database().url_at(proxy.port()));
         // On a busy machine, a longer lease may ask whether the server has room.
-        run.args(["--note", "n", "--ttl", "9s", "--", "true"])
+        let output = run
+            .args(["--note", "n", "--ttl", "9s", "--", "true"])
             .run()
-            .code(0)
-            .quiet();
-        // The connection itself, greeting, login, acquire, release.
-        assert_eq!(
-            (
-                proxy.connections() - connections,
-                proxy.round_trips() - turns
-            ),
-            (1, 4)
+            .code(status);
+        if status == 0 {
+            output.quiet();
+        }
+        let connections = proxy.connections() - connections;
+        assert_in_time!(
+            connections == 1,
+            "a slow answer has made dblock look for its cause"
         );
-    }
+        proxy.round_trips() - round_trips
+    };
+    // The connection itself, greeting, login, acquire, release.
+    assert_eq!([0; 3].map(round_trips_of_run), [4; 3]);
     store.assert_free("k");
     // A run that finds the key held records a skip, and has nothing to release.
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     store.dblock().args(acquire).run().code(0);
-    let turns = proxy.round_trips();
-    let run = store.run("k");
-    let run = run.env("DBLOCK_URL", store.database().url_at(proxy.port()));
-    run.args(["--ttl", "9s", "--", "true"]).run().code(75);
-    assert_eq!(proxy.round_trips() - turns, 4);
+    assert_eq!(round_trips_of_run(75), 4);
 }
 
 #[test]

@@ -198,7 +198,7 @@ fn hosts_outside_the_queue_take_over_too(fleet: &Fleet) {
 }
 
 #[test]
-fn hosts_wait_for_a_store_that_is_unavailable() {
+fn slow_hosts_wait_for_a_store_that_is_unavailable() {
     for mut fleet in [
         Fleet::on(TestStore::on_one_server()),
         Fleet::postgres(),
@@ -250,7 +250,7 @@ fn a_store_that_stays_unavailable_costs_one_line() {
 }
 
 #[test]
-fn long_outage_runs_the_failure_hook_once_and_the_job_afterwards() {
+fn slow_long_outage_runs_the_failure_hook_once_and_the_job_afterwards() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
@@ -289,7 +289,7 @@ fn long_outage_runs_the_failure_hook_once_and_the_job_afterwards() {
 }
 
 #[test]
-fn a_long_wait_sends_no_mail() {
+fn slow_a_long_wait_sends_no_mail() {
     let fleet = Fleet::embedded();
     let gate = fleet.store.gate();
     let mut first = fleet

@@ -234,7 +234,7 @@ fn compare(
 }
 
 #[test]
-fn dblock_refuses_what_psql_refuses() {
+fn slow_dblock_refuses_what_psql_refuses() {
     let (folder, server) = (make(), Postgres::start());
     let database = postgres::Database::new(&server);
     let psql = || Dblock::program(Postgres::program("psql")).env("PGPASSWORD", PASSWORD);
@@ -268,7 +268,7 @@ fn dblock_refuses_what_psql_refuses() {
 }
 
 #[test]
-fn dblock_refuses_what_the_mariadb_client_refuses() {
+fn slow_dblock_refuses_what_the_mariadb_client_refuses() {
     let folder = make();
     let (path, at) = (folder.path(), folder.path().display());
     certificate(path, "by-ca").write(path, "server");
