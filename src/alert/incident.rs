@@ -81,8 +81,8 @@ impl Incident<'_> {
             // Trouble is over, or may be.
             (_, Running | Well) if legacy::would_contradict_recovery(sent, facts) => {}
             (_, Running) if !self.has_succeeded_since() => {}
-            // New times, a longer grace or `gc` may leave a job that is merely due.
-            (_, Well) if sent.kind().is_some_and(Trouble::means_lack_of_success)
+            // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
+            (_, Well) if sent.kind().is_some_and(|kind| kind != Trouble::Mismatch)
                 && facts.is_due() && !self.has_succeeded_since() && !self.is_closed() => {}
             (Sent::Nothing, Running | Well) => self.send_unconfirmed_incident(),
             // A run in progress has no result yet. But if `alert` and the job always start together,

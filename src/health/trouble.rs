@@ -113,12 +113,6 @@ impl Trouble {
         self.policy().name
     }
 
-    /// Returns whether only a success, or a person, can end trouble of this kind.
-    pub(crate) fn means_lack_of_success(self) -> bool {
-        let policy = self.policy();
-        policy.symptom != Symptom::Other || policy.gravity == Gravity::Deliberate
-    }
-
     pub(crate) fn policy(self) -> Policy {
         use AlertSeverity::{Critical, Warning};
         use Alerting::{Always, IfConfirmed, IfOverdue, OncePerGap};

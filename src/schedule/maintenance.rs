@@ -121,7 +121,7 @@ impl ScheduleState {
     /// Returns the end of the maintenance that has left the job overdue, as long as the job has had
     /// no chance to succeed since.
     pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
-        let until = self.coverage.maintenance()?.until.min(self.job.now);
+        let until = self.end_of_maintenance()?;
         let due_at = self.job.due_at();
         if due_at > until || !self.is_maintenance(due_at, due_at) {
             return None;
@@ -129,6 +129,11 @@ impl ScheduleState {
         let due_again = self.job.next_due(until);
         let is_running = self.job.has_timely_run(due_again);
         (is_running || !self.job.was_due_after(until)).then_some(until)
+    }
+
+    /// Returns when the last maintenance has ended, or the present if it goes on.
+    pub(crate) fn end_of_maintenance(&self) -> Option<StoreTime> {
+        Some(self.coverage.maintenance()?.until.min(self.job.now))
     }
 
     /// Returns the due time whose hosts will still be waiting when a block ends, and then run the job.

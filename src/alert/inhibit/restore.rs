@@ -100,10 +100,13 @@ impl Restore<'_> {
             || failed_run.is_some_and(|run| is_new(run.grant_time()));
         let lacks_success = kind.policy().symptom != Symptom::Other;
         let is_settled = job.records.was_ever_settled() && is_new(Some(job.since()));
+        // A due time that maintenance has held back was no chance.
+        let unblocked = facts.schedule.and_then(ScheduleState::end_of_maintenance);
+        let could_run_from = self.noticed.max(unblocked.unwrap_or_default());
         lacks_success
             && !has_failed_since
             && !is_settled
-            && !facts.has_missed_its_chance_after(self.noticed)
+            && !facts.has_missed_its_chance_after(could_run_from)
     }
 
     /// Returns whether a slow run would be within its grace, if the store still had the success before it.

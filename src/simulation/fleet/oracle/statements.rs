@@ -211,7 +211,8 @@ fn check_promises_of_blocks(truth: &Truth<'_>, verdict: &mut Verdict) {
         // No prediction holds if something else happens to the job.
         let span = command.at - 2 * truth.job.period..block.life.end + truth.job.delay + 2 * MINUTE;
         let is_disturbance = |(at, event): &&(i64, Event)| {
-            *at != command.at && *at < span.end && !matches!(event, Event::Gc | Event::Declare)
+            let is_this_block = *at == command.at && matches!(event, Event::Block { .. });
+            !is_this_block && *at < span.end && !matches!(event, Event::Gc | Event::Declare)
         };
         let is_disturbed = truth.scenario.events.iter().any(|it| is_disturbance(&it));
         let has_run = truth.runs.iter().any(|run| {

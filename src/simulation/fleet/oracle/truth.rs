@@ -233,11 +233,8 @@ impl<'a> Truth<'a> {
     /// Returns whether a host has had its first look at a restored store within a span.
     pub(super) fn notices_restore_in(&self, span: Range<i64>) -> bool {
         self.log.restores.iter().any(|restore| {
-            (0..self.scenario.hosts.len()).any(|host| {
-                let mut rounds = self.log.rounds.iter();
-                let first = rounds.find(|it| it.host == host && it.at >= restore.end);
-                first.is_some_and(|it| (span.start..=span.end).contains(&it.at))
-            })
+            (0..self.scenario.hosts.len())
+                .any(|host| (span.start..=span.end).contains(&self.first_look(host, restore.end)))
         })
     }
 
@@ -267,7 +264,7 @@ impl<'a> Truth<'a> {
         let has_start = |due: &&DueTime| {
             self.starts
                 .iter()
-                .any(|it| it.due == due.at && is_known(it))
+                .any(|it| it.due == due.at && it.by != Starter::OtherCommand && is_known(it))
         };
         let past = Vec::from_iter(self.dues.iter().filter(|due| due.at < now).map(has_start));
         // Not in the manual of 0.2.3: two due times whose starts the store lacks, with one between, cannot be told
@@ -314,7 +311,7 @@ impl<'a> Truth<'a> {
             return false;
         };
         // Not in the manual of 0.2.3: under a new URL, only the last success in the backup shows that the
-        // store is the same, so the host has to have seen that one too.
+        // store is the same, so the host has to have seen that one too, and to look before `resolve` replaces it.
         let has_new_url = self.scenario.events.iter().any(|(at, event)| {
             *at == restore.end
                 && matches!(
@@ -328,8 +325,24 @@ impl<'a> Truth<'a> {
         let ends = || self.successes().map(|it| it.life.end);
         let in_backup = ends().rfind(|at| *at < restore.start).unwrap_or(0);
         let replaced = ends().find(|at| *at >= restore.start).unwrap_or(NEVER);
-        self.remembers(host, run.life.end..restore.end, now)
-            && (!has_new_url || self.remembers(host, in_backup..replaced, now))
+        let first_look = self.first_look(host, restore.end);
+        let mut resolutions = self.commands("resolve");
+        let is_replaced = resolutions.any(|it| (restore.end..first_look).contains(&it.at));
+        // Not in the manual of 0.2.3: a host remembers one success of each job. After an earlier restore, it
+        // keeps the lost one until the round after that which has reported the gap.
+        let could_note_from = match self.log.restores.iter().any(|it| it.end < run.life.end) {
+            true => self.first_look(host, run.life.end) + 1,
+            false => run.life.end,
+        };
+        self.remembers(host, could_note_from..restore.end, now)
+            && (!has_new_url || (self.remembers(host, in_backup..replaced, now) && !is_replaced))
+    }
+
+    /// Returns the time of a host's first alert round from a moment on.
+    fn first_look(&self, host: usize, from: i64) -> i64 {
+        let mut rounds = self.log.rounds.iter();
+        let first = rounds.find(|it| it.host == host && it.at >= from);
+        first.map_or(NEVER, |it| it.at)
     }
 
     /// Returns whether a host has looked at the store within a span, and still has its files `now`.
