@@ -2,6 +2,8 @@
 
 use std::ffi::OsString;
 use std::fmt::Display;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
 use super::environment::variable;
 use super::sourced::{ConfigError, not_utf8};
@@ -89,15 +91,38 @@ pub(crate) fn machine() -> String {
     ids.concat()
 }
 
-/// Returns the working directory, if it still exists and its name is text.
+/// Returns the working directory, if it still exists and its name is text. The name is the one by
+/// which the shell has entered it, so a link to the current release stays a link.
 pub(crate) fn directory() -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| Some("/srv".to_owned()));
-    std::env::current_dir()
-        .ok()?
-        .into_os_string()
-        .into_string()
-        .ok()
+    let of_shell = variable("PWD").and_then(|name| name.into_string().ok());
+    let of_kernel = || {
+        std::env::current_dir()
+            .ok()?
+            .into_os_string()
+            .into_string()
+            .ok()
+    };
+    of_shell
+        .filter(|name| names_working_directory(name))
+        .or_else(of_kernel)
+}
+
+/// Returns whether `cd` with this name leads here, also in another process. `PWD` may say anything:
+/// most programs that change the directory leave it as it was.
+fn names_working_directory(name: &str) -> bool {
+    let path = Path::new(name);
+    // The shell and the kernel disagree about `..` after a link.
+    let has_dots = name.split('/').any(|part| [".", ".."].contains(&part));
+    let is_of_one_process = path.starts_with("/proc") || path.starts_with("/dev/fd");
+    if !path.is_absolute() || has_dots || is_of_one_process {
+        return false;
+    }
+    match (path.metadata(), Path::new(".").metadata()) {
+        (Ok(named), Ok(own)) => (named.dev(), named.ino()) == (own.dev(), own.ino()),
+        _ => false,
+    }
 }
 
 /// Returns whether [`claimant`] has a command as it is: not cut, not masked, and with its line ends.

@@ -7,6 +7,7 @@ use super::text::{plain, shell_word};
 use crate::lock::Key;
 use crate::records::RunDetails;
 use crate::schedule::Every;
+use crate::system::shell;
 
 /// Writes commands for one store. The default writes them for the store that dblock finds by itself.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,6 +42,7 @@ impl Suggester {
         if plain(job) != job {
             return None;
         }
+        let job = Vec::from_iter(shell::words(job).iter().map(|word| shell_word(word))).join(" ");
         let directory = shell_word(line.directory);
         let zone = details
             .zone
@@ -63,6 +65,7 @@ impl Suggester {
 /// What a person needs to run a job as its line would.
 #[derive(Debug)]
 pub(crate) struct RunLine<'a> {
+    /// The command as it is stored.
     pub job: &'a str,
     pub directory: &'a str,
     pub details: &'a RunDetails,

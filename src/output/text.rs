@@ -7,7 +7,7 @@ use jiff::{Timestamp, ZonedDateTime};
 
 use crate::system::clock;
 use crate::system::moment::AnyTime;
-use crate::system::shell::quote;
+use crate::system::shell::quote_for_any_shell;
 
 /// Formats a duration for people: its two largest units, down to seconds, or
 /// milliseconds if it is shorter.
@@ -125,10 +125,10 @@ pub(super) fn is_hidden(letter: char) -> bool {
     FILLERS.contains(&letter) || after_a_letter.escape_debug().count() > 2
 }
 
-/// Quotes a text for a shell. If it is not safe to print, its bytes are spelled out for printf(1).
+/// Quotes a text for any shell. If it is not safe to print, its bytes are spelled out for printf(1).
 pub(super) fn shell_word(text: &str) -> String {
     if plain(text) == text {
-        return quote(text);
+        return quote_for_any_shell(text);
     }
     let bytes = text.bytes().map(|byte| match byte {
         b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => char::from(byte).to_string(),

@@ -21,6 +21,30 @@ pub fn quote(word: &str) -> String {
     }
 }
 
+/// Quotes a word so that fish reads it as the POSIX shells do. What [`quote`] returns is stored and
+/// goes into checksums, so that cannot change.
+pub(crate) fn quote_for_any_shell(word: &str) -> String {
+    // fish replaces this word by its pid.
+    if word == "%self" {
+        return format!("'{word}'");
+    }
+    let quoted = quote(word);
+    if quoted == word {
+        return quoted;
+    }
+    let mut inside = String::new();
+    let mut letters = word.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match (letter, letters.peek()) {
+            ('\'', _) => inside += r"'\''",
+            // Within single quotes, fish takes a backslash before another or a quote for an escape.
+            ('\\', None | Some('\\' | '\'')) => inside += r"'\\'",
+            _ => inside.push(letter),
+        }
+    }
+    format!("'{inside}'")
+}
+
 /// Splits a line of words that [`quote`] has quoted. For any other line the result is meaningless.
 pub(crate) fn words(line: &str) -> Vec<String> {
     let mut words = Vec::new();

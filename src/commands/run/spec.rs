@@ -43,6 +43,8 @@ pub(super) struct RunSpec {
     trigger: Option<TriggerArg>,
     /// The options that a command needs to run the job in the same way, apart from its schedule.
     rerun_options: Vec<String>,
+    /// Read at the start, because a deployment may move a link to it while this run waits.
+    directory: Option<String>,
     stray_word: Option<StrayWord>,
 }
 
@@ -116,6 +118,7 @@ impl RunSpec {
                     .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
             },
             rerun_options: rerun_options(args),
+            directory: config::directory(),
             stray_word: args.stray_word.clone(),
         }
     }
@@ -223,7 +226,7 @@ impl RunSpec {
         RunContext {
             due: DueTimes::of(due).due,
             // Without a directory, no version suggests a command that repeats the run.
-            directory: self.is_repeatable().then(config::directory).flatten(),
+            directory: self.directory.clone().filter(|_| self.is_repeatable()),
             details: self.details(due),
         }
     }

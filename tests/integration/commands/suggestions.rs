@@ -1,16 +1,21 @@
 //! Each command that dblock suggests works as described, in any shell and from any directory.
 
 use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
 
 use crate::support::dblock::{Dblock, Output};
 use crate::support::store::TestStore;
+use crate::support::wait;
 
-const KEYS: [&str; 8] = [
+const KEYS: [&str; 10] = [
     "plain",
     "=ls",
     "-x",
     "it's  two",
     "~",
+    "%self",
+    r"a\\b\'c\d",
     "a*$(false)!b\\",
     "team-\u{1f469}\u{200d}\u{1f3a8}",
     "-\u{200c}%s",
@@ -25,7 +30,7 @@ struct AwkwardJob {
 
 impl AwkwardJob {
     fn each(test: impl Fn(&Self)) {
-        for shell in ["bash", "dash", "zsh"] {
+        for shell in ["bash", "dash", "zsh", "fish"] {
             for key in KEYS {
                 let store = TestStore::embedded();
                 fs::create_dir(store.file("job's  home")).expect("a directory");
@@ -48,7 +53,12 @@ impl AwkwardJob {
         let command = lines.find_map(|line| line.trim_start().strip_prefix(label));
         let command = command.unwrap_or_else(|| panic!("no {label} in {}", status.text()));
         let call = Dblock::program(self.shell).args(["-c", command.trim_start()]);
-        call.run().code(0)
+        // fish creates directories in its home.
+        call.env("HOME", self.store.file(""))
+            .env_remove("XDG_CONFIG_HOME")
+            .env_remove("XDG_DATA_HOME")
+            .run()
+            .code(0)
     }
 }
 
@@ -64,13 +74,14 @@ fn suggestion_unblocks_its_key() {
 #[test]
 fn suggestion_runs_the_job_again_in_its_directory() {
     AwkwardJob::each(|job| {
-        job.dblock("run", &["--every=1h", "cat", "=ls", "a*"])
+        let names = ["=ls", "a*", "%self", r"b\\c\'\"];
+        job.dblock("run", &[&["--every=1h", "cat"], &names[..]].concat())
             .code(1);
         let home = job.store.file("job's  home");
-        for name in ["=ls", "a*"] {
+        for name in names {
             fs::write(home.join(name), name).expect("a file");
         }
-        job.paste("do now").stdout("=lsa*");
+        job.paste("do now").stdout(names.concat());
         let check = job.dblock("status", &["--check"]).code(0);
         assert!(check.text().contains("no problems"), "{}", check.text());
     });
@@ -160,5 +171,59 @@ fn no_command_is_suggested_that_would_do_something_else() {
         let status = store.dblock().args(["status", key]).run();
         assert!(status.text().contains("FAILING"), "{status:?}");
         assert!(!status.text().contains("dblock run"), "{status:?}");
+    }
+}
+
+/// Returns the directory in the command that repeats the failed job of the key `k`.
+fn suggested_directory(store: &TestStore<'_>) -> String {
+    let status = store.dblock().args(["status", "k"]).run();
+    let (_, rest) = status.text().split_once(" cd ").expect("a command");
+    rest.split(" && ").next().expect("a directory").to_owned()
+}
+
+#[test]
+fn suggestion_keeps_a_link_that_a_deployment_moves_during_the_wait() {
+    let store = TestStore::embedded();
+    store
+        .shell(&format!(
+            "cd {} && mkdir 1 2 && ln -s 1 current",
+            store.file("").display()
+        ))
+        .run()
+        .code(0);
+    let current = store.file("current");
+    let gate = store.gate();
+    let holder = store.run("k").hold(&gate.wait());
+    let entry = format!(
+        "cd {} && dblock run -k k --every 1h -- false",
+        current.display()
+    );
+    let job = store.shell(&entry).start();
+    wait::until("the job to wait", || {
+        let status = store.dblock().args(["status", "k"]).run();
+        wait::check(
+            status.text().contains("waiting   "),
+            status.text().to_owned(),
+        )
+    });
+    fs::remove_file(&current).expect("a link");
+    symlink("2", &current).expect("a link");
+    gate.open();
+    holder.wait().code(0);
+    job.wait().code(1);
+    assert_eq!(Path::new(&suggested_directory(&store)), current);
+}
+
+#[test]
+fn suggestion_ignores_a_pwd_that_would_lead_elsewhere() {
+    for name in ["/", "/missing", ".", "/proc/self/cwd", "HOME/../home", ""] {
+        let store = TestStore::embedded();
+        let home = store.file("home");
+        fs::create_dir_all(&home).expect("a directory");
+        let name = name.replace("HOME", home.to_str().expect("text"));
+        let run = store.run("k").args(["--every=1h", "false"]);
+        run.cwd(&home).env("PWD", &name).run().code(1);
+        let real = home.canonicalize().expect("a directory");
+        assert_eq!(Path::new(&suggested_directory(&store)), real, "{name}");
     }
 }
