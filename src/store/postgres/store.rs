@@ -236,10 +236,8 @@ impl PostgresStore {
         let Some(keep) = sql::age_to_trim(self.state.retention) else {
             return Ok(());
         };
-        let queries = [
-            SHORT_LOCK_TIMEOUT.to_owned(),
-            SQL.oldest(&latest.grant.key, keep),
-        ];
+        let mut queries = vec![SHORT_LOCK_TIMEOUT.to_owned()];
+        queries.extend(SQL.oldest(&latest.grant.key, keep));
         let old = self.client.select(&queries, |row| row.entry())?;
         self.client.trim(old, latest, self.state.retention)
     }

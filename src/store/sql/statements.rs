@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::dialect::{Assignment, Dialect, assign};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, End, Grant, HOUR, Key, Kind, ORDER_SLOT, Owner, Revive, Revocation,
-    SHARED_SLOTS, SLOTS_MAX, Skip, Ttl, Waiter,
+    BLOCK_SLOT, Claimant, End, Entry, Grant, HOUR, Key, Kind, ORDER_SLOT, Owner, Revive,
+    Revocation, SHARED_SLOTS, SLOTS_MAX, Skip, Ttl, Waiter,
 };
 use crate::store::RunContext;
 use crate::store::{SWEEP, WAITER_FORGOTTEN};
@@ -209,14 +209,17 @@ impl Dialect {
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.
-    pub(crate) fn oldest(&self, key: &Key, keep: Duration) -> String {
+    /// The commands on the key have a query of their own, because one for both would have to sort.
+    pub(crate) fn oldest(&self, key: &Key, keep: Duration) -> [String; 2] {
         let table = self.table("history");
-        let key = self.of_keys([key]);
         let before = self.ago(keep);
-        format!(
-            "SELECT * FROM {table} WHERE {key} AND ended_at<{before} \
-             ORDER BY ended_at, token LIMIT {SWEEP}"
-        )
+        [key, &Entry::key_of_commands(key)].map(|key| {
+            let key = self.of_keys([key]);
+            format!(
+                "SELECT * FROM {table} WHERE {key} AND ended_at<{before} \
+                 ORDER BY ended_at, token LIMIT {SWEEP}"
+            )
+        })
     }
 
     /// Counts a skip, like [`crate::lock::Skips::counted`]. The token changes last, because

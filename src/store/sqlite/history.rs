@@ -99,16 +99,21 @@ impl Transaction<'_> {
         };
         // Most releases find nothing, and one column compiles faster than all.
         let key = entry.grant.key.as_str();
+        // It has no character that needs quoting.
+        let commands = Entry::key_of_commands(&entry.grant.key);
         let before = SQL.ago(keep);
         let probe = format!(
             "SELECT 1 FROM dblock_history INDEXED BY dblock_history_key \
-             WHERE lock_key=:key AND ended_at<{before}"
+             WHERE lock_key IN (:key,'{commands}') AND ended_at<{before}"
         );
         if self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty() {
             return Ok(());
         }
-        let oldest = SQL.oldest(&entry.grant.key, keep);
-        let old = self.scan(&oldest, "", TRIM, |row| Ok(row.entry().ok()))?;
+        let mut old = Vec::new();
+        for oldest in SQL.oldest(&entry.grant.key, keep) {
+            old.extend(self.scan(&oldest, "", TRIM, |row| Ok(row.entry().ok()))?);
+        }
+        old.truncate(TRIM);
         self.trim(old, entry, retention)
     }
 

@@ -14,6 +14,7 @@ use crate::support::{on_every_store, wait};
 
 on_every_store!(
     releases_delete_old_entries_except_the_last_success,
+    releases_delete_the_old_blocks_of_their_key,
     skips_delete_old_counters,
     existing_store_is_trimmed_only_on_request,
     a_long_history_is_listed_whole_and_in_order,
@@ -101,6 +102,35 @@ fn releases_delete_old_entries_except_the_last_success(store: &TestStore) {
         });
         assert_eq!(after.expect("a deletion").concat(), expected);
     }
+}
+
+fn releases_delete_the_old_blocks_of_their_key(store: &TestStore) {
+    let block = |key, reason| {
+        let line = format!("dblock block {key} --reason {reason} && dblock unblock {key}");
+        store.shell(&line).run().code(0);
+    };
+    block("k", "winter");
+    block("other", "winter");
+    store.query(&format!(
+        "UPDATE dblock_history SET ended_at = ended_at - {}",
+        180 * DAY
+    ));
+    block("k", "summer");
+    store.run("k").job("true").run().code(0);
+
+    let mut client = open(store);
+    client.set_retention(MONTH);
+    let last = client.history(&Query::last(&key("k"), Ends::All));
+    let entry = last.expect("entries").remove(0);
+    let is_trimmed = |_| {
+        let released = client.release(&entry.grant, End::Dropped, Some(&entry));
+        released.expect("an answer");
+        store.query("SELECT count(*) FROM dblock_history") == [["5"]]
+    };
+    assert!((0..CALLS).any(is_trimmed));
+    let own = history(store, &["k"]);
+    assert!(own.contains("summer") && !own.contains("winter"), "{own}");
+    assert!(history(store, &["other"]).contains("winter"));
 }
 
 fn skips_delete_old_counters(store: &TestStore) {

@@ -25,7 +25,7 @@ struct Release {
     insertions: Vec<Handle>,
     ending: Handle,
     commit: Option<Handle>,
-    entries_to_trim: Option<Handle>,
+    entries_to_trim: Vec<Handle>,
 }
 
 impl MysqlStore {
@@ -67,12 +67,11 @@ impl MysqlStore {
         if released && let Some(entry) = entry {
             self.note_release(&grant.key, entry);
         }
-        if let Some(entry) = entry
-            && let Some(old) = release
-                .entries_to_trim
-                .and_then(|query| exchange.get(query))
-        {
-            let old = old.read(|row| row.entry()).unwrap_or_default();
+        if let Some(entry) = entry {
+            let queries = release.entries_to_trim.into_iter();
+            let answers = queries.filter_map(|query| exchange.get(query));
+            let old = answers.flat_map(|answer| answer.read(|row| row.entry()).unwrap_or_default());
+            let old = old.collect();
             // After a failure, a later release does it.
             self.client.trim(old, entry, self.state.retention).ok();
         }
@@ -122,7 +121,11 @@ impl MysqlStore {
         let keep = has_entries.then(|| sql::age_to_trim(self.state.retention));
         let oldest = keep.flatten().map(|keep| SQL.oldest(&grant.key, keep));
         Release {
-            entries_to_trim: oldest.map(|query| packet.push(query)),
+            entries_to_trim: oldest
+                .into_iter()
+                .flatten()
+                .map(|query| packet.push(query))
+                .collect(),
             packet,
             has_records,
             insertions,
