@@ -15,7 +15,7 @@ use crate::lease::events::{Connect, Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_in_turns};
 use crate::lease::turns::Turns;
 use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, TimeLimit, Ttl, slot_of};
-use crate::output::{self, Console};
+use crate::output::{self, Console, sentences};
 use crate::records::Condition;
 use crate::schedule::Due;
 use crate::store::{Limits, StoreError};
@@ -25,6 +25,9 @@ use crate::system::{clock, signals};
 
 /// How often to repeat the waiting message.
 const REMINDER: Duration = Duration::from_secs(30);
+
+/// For how long the ages in a key's rows pass for current.
+const CURRENT: Duration = Duration::from_secs(1);
 
 /// The lock options as plain values.
 pub(super) struct Claim {
@@ -141,6 +144,7 @@ impl Claim {
             has_wait_option: self.has_wait_option,
             is_scheduled: due.is_some(),
             is_manual: due.is_some_and(|due| due.trigger.is_manual()),
+            is_watched: console.is_watched(),
             probe: BlockerProbe::new(settings),
             on_outage,
         };
@@ -212,11 +216,34 @@ struct WaitingCommand<'a, 'start> {
     is_scheduled: bool,
     /// Whether a person is waiting without having asked to, and needs a reason at once.
     is_manual: bool,
+    is_watched: bool,
     probe: BlockerProbe<'a>,
     on_outage: Option<OnOutage<'start>>,
 }
 
+impl WaitingCommand<'_, '_> {
+    /// Describes the wait for a busy key. A waiter does not wake up to read the key for this: it would
+    /// lose its place in the server's queue.
+    fn busy_line(&self, machine: &Acquisition, now: Tick) -> String {
+        let ago = now - machine.holders_seen_at();
+        let obstacle = if ago <= CURRENT {
+            sentences::held_by(self.key, machine.holders())
+        } else {
+            sentences::last_seen(self.key, machine.holders(), ago)
+        };
+        let line = sentences::waiting(&obstacle, machine.place());
+        match self.remind_at {
+            Some(_) => format!("{line}, {} so far", output::rough(now - machine.started())),
+            None => line,
+        }
+    }
+}
+
 impl AcquireObserver for WaitingCommand<'_, '_> {
+    fn needs_place_at_once(&self) -> bool {
+        self.is_watched
+    }
+
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
         match incoming {
             Incoming::Signal(Sig::Tstp) => signals::stop_self(Sig::Tstp.number()),
@@ -233,6 +260,10 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
 
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
         let now = clock::now();
+        let place_expected_by = machine.holders_seen_at() + CURRENT;
+        if machine.is_learning_place() && !machine.holders().is_empty() && now < place_expected_by {
+            return Some(place_expected_by);
+        }
         let error = if self.is_scheduled {
             machine.last_error()
         } else {
@@ -242,11 +273,12 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         self.was_failing = error.is_some();
         if has_begun_to_fail || self.remind_at.is_none_or(|moment| now >= moment) {
             let is_unasked = machine.settling().is_some() && !self.has_wait_option;
-            let urgent = self.is_manual || self.remind_at.is_some() || is_unasked;
+            let has_reader = self.is_manual || self.is_watched;
+            let urgent = has_reader || self.remind_at.is_some() || is_unasked;
             let line = match (error, machine.holders()) {
                 (Some(error), _) => Some(format!("{error}; waiting for the store")),
                 (_, []) => None,
-                (_, holders) => Some(output::waiting(self.key, holders, machine.place())),
+                _ => Some(self.busy_line(machine, now)),
             };
             self.remind_at = line.as_ref().map(|_| now + REMINDER);
             match line {

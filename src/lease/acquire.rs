@@ -178,6 +178,16 @@ impl Acquisition {
         self.key.holders()
     }
 
+    /// Returns when that was.
+    pub(crate) fn holders_seen_at(&self) -> Tick {
+        self.key.holders_seen_at()
+    }
+
+    /// Returns when the caller began to wait.
+    pub(crate) fn started(&self) -> Tick {
+        self.started
+    }
+
     /// Returns the error that is being retried.
     pub(crate) fn last_error(&self) -> Option<&StoreError> {
         self.contact.last_error()

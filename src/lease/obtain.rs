@@ -84,6 +84,11 @@ pub(crate) trait AcquireObserver {
         None
     }
 
+    /// Returns whether it shows the place in the queue as soon as the wait begins.
+    fn needs_place_at_once(&self) -> bool {
+        false
+    }
+
     /// Receives each event. Returning a signal ends the attempt.
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig>;
 
@@ -157,6 +162,9 @@ pub(crate) fn obtain_in_turns(
     }
     let rng = AcquireRng::from_system();
     let (mut machine, first) = Acquisition::begin_late(wanted, rng, started, clock::now());
+    if observer.needs_place_at_once() {
+        machine.learn_place_first();
+    }
     let mut steps = vec![first];
     let mut wake_socket: Option<WakeSocket> = None;
     let answer = 'attempt: loop {

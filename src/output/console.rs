@@ -75,6 +75,11 @@ impl Console {
         }
     }
 
+    /// Returns whether a person sees the lines of [`Self::waiting`] as they are printed.
+    pub(crate) fn is_watched(self) -> bool {
+        !self.quiet && !self.mailed && prints_to_terminal()
+    }
+
     /// Prints a line under `--verbose`.
     pub(crate) fn info(self, line: &dyn Display) {
         if self.verbose {

@@ -192,13 +192,44 @@ pub(crate) fn obstacle(row: &Holder) -> String {
     }
 }
 
-/// Reports what a waiter is waiting for, and its position in the queue.
-pub(crate) fn waiting(key: &Key, holders: &[Holder], place: Option<Place>) -> String {
-    let mut text = held_by(key, holders) + "; waiting";
-    if let Some(place) = place.filter(|place| place.waiting > 1) {
-        text += &format!(" at position {} of {}", place.ahead + 1, place.waiting);
+/// The form of [`held_by`] for rows that were read some time `ago`. Their ages have grown since, or
+/// the key has another holder, so it states none.
+pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String {
+    let Some(row) = foremost(holders) else {
+        return held_by(key, holders);
+    };
+    let who = Who(row);
+    let now = clock::host_time();
+    let since = moment_in_zone(now - ago - row.held, now);
+    let end = moment_in_zone(now - ago + row.remaining, now);
+    let state = match row.state {
+        _ if row.is_settling() => format!("not to be granted before {end}"),
+        State::Held if row.is_intent() => format!("about to go to {who}"),
+        State::Held | State::Revoked | State::Expired if row.kind == Kind::Run => {
+            let command = shown_command(&row.claimant.command);
+            format!("held by {who} since {since}, running {command}")
+        }
+        State::Held | State::Revoked | State::Expired => format!("held by {who} since {since}"),
+        State::Closing | State::Done => format!("closed until {end} after a run by {who}"),
+        State::Blocked if row.has_no_end() => format!("blocked by {who} since {since}"),
+        State::Blocked => format!("blocked by {who} until {end}"),
+    };
+    let (ago, note) = (rough(ago), note(&row.claimant));
+    format!("\"{key}\", as last seen {ago} ago, was {state}{note}")
+}
+
+/// Adds a waiter's position in the queue to the `obstacle` that it is waiting for.
+pub(crate) fn waiting(obstacle: &str, place: Option<Place>) -> String {
+    match place {
+        Some(Place { ahead, waiting }) => {
+            let position = ahead + 1;
+            format!(
+                "{obstacle}; waiting at position {position} of {}",
+                waiting.max(position)
+            )
+        }
+        None => format!("{obstacle}; waiting"),
     }
-    text
 }
 
 /// Names the next holder of a key, given the first waiter.

@@ -9,7 +9,7 @@ use crate::commands::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lock::{Holder, Key, State};
-use crate::output;
+use crate::output::{self, sentences};
 use crate::system::clock;
 
 const POLL: Duration = Duration::from_millis(500);
@@ -30,6 +30,7 @@ pub(super) fn until_free(
         [key] => RowFilter::of_keys(vec![(*key).clone()]),
         _ => RowFilter::default(),
     };
+    let mut owes_reason = console.is_watched();
     loop {
         let (mut holders, mut blocks) = (Vec::new(), 0);
         each_row(session, &filter, |row| {
@@ -46,9 +47,11 @@ pub(super) fn until_free(
         if holders.is_empty() && is_blocked {
             return Ok(Exit::SUCCESS);
         }
+        let by_key = holders.chunk_by(|a, b| a.grant.key == b.grant.key);
+        let obstacles = by_key.map(|rows| output::held_by(&rows[0].grant.key, rows));
         if !is_blocked || clock::now() >= give_up {
-            for rows in holders.chunk_by(|a, b| a.grant.key == b.grant.key) {
-                console.warn(&output::held_by(&rows[0].grant.key, rows));
+            for obstacle in obstacles {
+                console.warn(&obstacle);
             }
             console.warn(&if is_blocked {
                 format!(
@@ -59,6 +62,12 @@ pub(super) fn until_free(
                 "gave up waiting, because the block has ended; jobs can start again".to_owned()
             });
             return Ok(Status::Busy.into());
+        }
+        if owes_reason {
+            owes_reason = false;
+            for obstacle in obstacles {
+                console.waiting(&sentences::waiting(&obstacle, None));
+            }
         }
         clock::pause(POLL.min(give_up - clock::now()));
     }

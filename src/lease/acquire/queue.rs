@@ -17,7 +17,20 @@ impl Acquisition {
         if let Some(end) = self.wait_ends_at() {
             limit = limit.min(end - now);
         }
+        if self.queue.needs_place() {
+            limit = Duration::ZERO;
+        }
         self.ask(Call::Wait(waiter, limit), now)
+    }
+
+    /// Makes it learn its place in the queue before it first sleeps there. That costs two more calls.
+    pub(crate) fn learn_place_first(&mut self) {
+        self.queue.ask_for_place();
+    }
+
+    /// Returns whether it is about to learn that place.
+    pub(crate) fn is_learning_place(&self) -> bool {
+        self.queue.needs_place() && !self.is_pausing()
     }
 
     /// Returns the entry in the queue, which is removed when the acquisition ends.
@@ -35,6 +48,7 @@ impl Acquisition {
 
     pub(super) fn waited(&mut self, waited: Waited, now: Tick) -> Step {
         self.contact.reset_backoff();
+        let was_only_for_place = self.queue.needs_place();
         self.queue.update(waited);
         if self.aborted.is_some() {
             return self.give_up(now);
@@ -44,6 +58,8 @@ impl Acquisition {
         }
         let then = match waited.turn {
             Turn::Look => return self.look(now),
+            // During a pause, later waiters would get ahead in the server's queue.
+            Turn::NoQueue if was_only_for_place => return self.look(now),
             Turn::First | Turn::NoQueue => NextCall::Look,
             Turn::Far => NextCall::Queue,
         };

@@ -116,7 +116,7 @@ impl Acquisition {
         if terms.is_shared() && is_closed {
             obstacles.retain(|row| closes_key(row, &terms));
         }
-        self.key.set_holders(obstacles);
+        self.key.set_holders(obstacles, now);
         if self.wanted.outwaits_settling
             && let Some(rest) = self.key.settling()
         {

@@ -152,7 +152,7 @@ impl Acquisition {
         );
         let until = now + self.rng.jitter(pause);
         self.check_ins.poll();
-        self.key.set_holders(holders);
+        self.key.set_holders(holders, now);
         self.pause_within_wait(until, NextCall::Acquire)
     }
 }

@@ -9,6 +9,8 @@ use crate::system::clock::Tick;
 pub(crate) struct KeyView {
     /// The rows that we are waiting for.
     holders: Vec<Holder>,
+    /// When they arrived. A waiter that sleeps in the queue learns nothing new about them.
+    holders_seen_at: Tick,
     /// When the rows were last requested. Their ages count up to about this moment.
     read_at: Tick,
     /// When a server that is settling after a restart will grant again, as first estimated.
@@ -19,6 +21,7 @@ impl KeyView {
     pub(crate) fn new(now: Tick) -> Self {
         Self {
             holders: Vec::new(),
+            holders_seen_at: now,
             read_at: now,
             settled_at: None,
         }
@@ -28,8 +31,13 @@ impl KeyView {
         &self.holders
     }
 
-    pub(crate) fn set_holders(&mut self, holders: Vec<Holder>) {
+    pub(crate) fn holders_seen_at(&self) -> Tick {
+        self.holders_seen_at
+    }
+
+    pub(crate) fn set_holders(&mut self, holders: Vec<Holder>, now: Tick) {
         self.holders = holders;
+        self.holders_seen_at = now;
     }
 
     pub(crate) fn take_holders(&mut self) -> Vec<Holder> {

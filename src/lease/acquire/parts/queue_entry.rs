@@ -10,6 +10,8 @@ pub(crate) struct QueueEntry {
     /// The entry in the store, once there is one.
     waiter: Option<Waiter>,
     place: Option<Place>,
+    /// Whether the next wait is only to learn the place. The store answers a real one when it ends.
+    needs_place: bool,
     /// Whether we are too far back for the store to wake us.
     is_far: bool,
     /// How often the key was found busy.
@@ -51,11 +53,20 @@ impl QueueEntry {
     /// Takes in the store's answer to a wait.
     pub(crate) fn update(&mut self, waited: Waited) {
         self.place = waited.place.or(self.place);
+        self.needs_place = false;
         self.is_far = waited.turn == Turn::Far;
     }
 
     pub(crate) fn place(&self) -> Option<Place> {
         self.place
+    }
+
+    pub(crate) fn ask_for_place(&mut self) {
+        self.needs_place = true;
+    }
+
+    pub(crate) fn needs_place(&self) -> bool {
+        self.needs_place
     }
 
     pub(crate) fn is_far(&self) -> bool {
