@@ -17,13 +17,13 @@ pub struct StatusArgs {
     /// Show only keys that match; * matches any text, and ? any character
     #[arg(long, value_name = "PATTERN", conflicts_with = "which")]
     pub r#match: Option<String>,
-    /// Show only locks held by this host
+    /// Show only what HOST holds, waits for or ran last; its case and domain are optional
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
     /// Show only expired leases
     #[arg(long)]
     pub expired: bool,
-    /// List every key, even if the list does not fit on the screen
+    /// List every key and next due time, even if the list does not fit on the screen
     #[arg(long)]
     pub all: bool,
     /// Print a JSON array
@@ -80,7 +80,7 @@ pub struct HistoryArgs {
     /// Show only leases that ended since WHEN: 7d, monday, 02:00, 2026-12-24
     #[arg(long, value_name = "WHEN")]
     pub since: Option<Since>,
-    /// Show only leases held by this host
+    /// Show only leases held by this host, spelled as in the HOLDER column
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
     /// Show only leases that ended in failure

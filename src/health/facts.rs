@@ -89,6 +89,18 @@ impl<'a> Facts<'a> {
             .is_some_and(|state| state.job.due_at() <= state.job.now)
     }
 
+    /// Returns the due time of the next run. It has passed only if its first start is still expected.
+    pub(crate) fn next_due(&self) -> Option<StoreTime> {
+        let job = &self.schedule?.job;
+        let has_had_its_chance =
+            self.is_held() || self.has_dead_run() || self.has_failed() || self.is_overdue();
+        Some(if has_had_its_chance {
+            job.coming_due_time()
+        } else {
+            job.due_at()
+        })
+    }
+
     pub(crate) fn is_overdue(&self) -> bool {
         self.schedule.is_some_and(|state| state.job.is_overdue())
     }

@@ -31,6 +31,8 @@ pub(crate) struct Overview {
     pub held_elsewhere: HashSet<Key>,
     /// The waiters, in order of arrival.
     pub waiters: HashMap<Key, Vec<Waiter>>,
+    /// Those on the host that the user has asked about, sorted by key.
+    pub waiters_of_host: Vec<Waiter>,
     pub deadlocks: HashMap<Key, Deadlock>,
     /// How many attempts gave up since the key was last granted.
     pub skips: HashMap<Key, u64>,

@@ -44,7 +44,7 @@ pub use decision::due::{Due, Every};
 pub(crate) use decision::due::{default_grace, is_a_day_after};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;
-pub(crate) use decision::preference::Preference;
+pub(crate) use decision::preference::{Preference, is_name_of};
 pub(crate) use decision::progress::{is_too_long, is_usual, may_have_job};
 pub use decision::skip_reason::SkipReason;
 pub(crate) use decision::start::{RunPolicy, StartIdentity, Trigger};

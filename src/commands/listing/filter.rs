@@ -6,8 +6,8 @@ use super::former_keys::FormerKeys;
 use crate::cli::StatusArgs;
 use crate::commands::destination::screen;
 use crate::health::{Overview, Past};
-use crate::lock::{Holder, Key, State};
-use crate::schedule::ScheduleState;
+use crate::lock::{Holder, Key, State, Waiter};
+use crate::schedule::{ScheduleState, is_name_of};
 
 /// The selection of rows to show.
 #[derive(Clone, Default)]
@@ -70,7 +70,16 @@ impl RowFilter {
     }
 
     fn shows_host(&self, host: Option<&str>) -> bool {
-        self.host.is_none() || self.host.as_deref() == host
+        let is_named = |name: &str| host.is_some_and(|host| is_name_of(name, host));
+        self.host.as_deref().is_none_or(is_named)
+    }
+
+    /// Returns whether a waiter gets a line of its own. Without `--host`, the line of its key counts it.
+    fn lists_waiter(&self, waiter: &Waiter) -> bool {
+        self.host.is_some()
+            && self.shows_host(Some(&waiter.host))
+            && self.shows_key(&waiter.key)
+            && !self.expired
     }
 
     pub(super) fn shows(&self, row: &Holder) -> bool {
@@ -100,6 +109,10 @@ impl RowFilter {
         overview
             .schedules
             .retain(|schedule| self.shows_schedule(schedule));
+        let waiters = overview.waiters.values().flatten();
+        let listed = waiters.filter(|waiter| self.lists_waiter(waiter));
+        overview.waiters_of_host = listed.cloned().collect();
+        overview.waiters_of_host.sort_by(|a, b| a.key.cmp(&b.key));
 
         let mut pasts = std::mem::take(&mut overview.pasts);
         pasts.retain(|key, past| overview.has(key) || self.shows_past(past));

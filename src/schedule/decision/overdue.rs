@@ -134,6 +134,14 @@ impl ScheduledJob {
         })
     }
 
+    /// Returns the first due time that is still to come, whatever has become of the earlier ones.
+    pub(crate) fn coming_due_time(&self) -> StoreTime {
+        match self.open_due_time_before(self.now) {
+            Some(last) => self.next_due(last),
+            None => self.due_at(),
+        }
+    }
+
     /// Returns until when a punctual start waits for the store or the key.
     pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
         let latest_start = self.records.latest_start().unwrap_or(Duration::MAX);

@@ -46,8 +46,9 @@ impl Preference {
     }
 }
 
-/// Either may lack its domain. But two names in different domains are two hosts.
-fn is_name_of(name: &str, host: &str) -> bool {
+/// Returns whether a person who gives this name means this host. Case does not matter, and either may
+/// lack its domain. But two names in different domains are two hosts.
+pub(crate) fn is_name_of(name: &str, host: &str) -> bool {
     let [name, host] = [name, host].map(|text| text.trim_end_matches('.').to_lowercase());
     let is_short_for = |short: &str, full: &str| full.split('.').next() == Some(short);
     name == host || is_short_for(&name, &host) || is_short_for(&host, &name)

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use crate::health::suggestions::way_to_free;
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
-use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
+use crate::lock::{Ending, Entry, Holder, Key, Kind, SHARED, State};
 use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone, max_width, quoted, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times, restart};
@@ -247,6 +247,9 @@ impl Card {
         {
             self.failed_run(facts, run, output);
         }
+        if facts.has_failed() && output.is_none() {
+            self.where_output_is(facts);
+        }
         if let Some((at, by_whom)) = facts.resolution() {
             self.add(
                 "resolved",
@@ -289,6 +292,28 @@ impl Card {
         }
     }
 
+    /// Says where to look for the cause of a failure whose output the store does not have.
+    fn where_output_is(&mut self, facts: Facts<'_>) {
+        const PLACES: &str = "look in cron's mail, or in the job's log";
+        let Some(run) = facts.past.last.as_ref().filter(|_| facts.past.failures > 0) else {
+            // Only a history can keep output.
+            return self.add("output", &format!("{PLACES} on the host that ran it"));
+        };
+        if run.ending == Ending::NotStarted {
+            return;
+        }
+        self.add("output", &format!("{PLACES} on {}", run.claimant.host));
+        let mut options = facts.past.details.options.iter();
+        let has_option = options.any(|option| option == "--keep-output");
+        // A run that never ends its lease leaves no output, whatever its options are.
+        if !has_option && run.ending != Ending::Expired {
+            self.add(
+                "",
+                "to see its last lines here, run the job with --keep-output",
+            );
+        }
+    }
+
     /// Adds the next due time, the last ones that had no run, and a suspicion of two jobs.
     fn due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
         let every = frequency(schedule);
@@ -300,6 +325,10 @@ impl Card {
             ),
         };
         self.add("due", &due);
+        let coming = schedule.job.coming_due_time();
+        if coming != schedule.job.due_at() || schedule.job.is_overdue() {
+            self.add("next due", &moment_in_zone(coming, schedule.job.now));
+        }
         if let Some(missed) = schedule.missed() {
             self.add("missed", &missed_times(missed, now));
         }

@@ -4,7 +4,7 @@
 use super::card::{short_cards, titles};
 use super::locks::{self, LockLine};
 use crate::health::{Diagnosis, Overview, Trouble};
-use crate::lock::Key;
+use crate::lock::{Key, Waiter};
 use crate::output::screen::{Screen, Tone, max_width, width, without_colors, wrapped};
 use crate::output::table::{WHOLE, column, table};
 use crate::output::text::{moment, plain, rough};
@@ -67,7 +67,11 @@ pub(crate) fn lines(overview: &Overview, screen: Option<Screen>) -> Vec<KeyedLin
 
 fn piped(overview: &Overview, all: bool) -> String {
     let locks = locks::of(overview);
-    let table = locks::table(&locks, overview, None);
+    let table = if all {
+        locks::table_with_due_times(&locks, overview)
+    } else {
+        locks::table(&locks, overview, None)
+    };
     let mut text = match (locks::counts(&locks), trouble_summary(overview)) {
         _ if locks.is_empty() => format!("{}\n", nothing(overview)),
         (counts, _) if counts.is_empty() => table,
@@ -77,6 +81,10 @@ fn piped(overview: &Overview, all: bool) -> String {
     let former: Vec<_> = former_keys(overview).collect();
     if all && !former.is_empty() {
         text += &format!("\n{}", idle_table(&former, overview, None));
+    }
+    if !overview.waiters_of_host.is_empty() {
+        let waiters = Vec::from_iter(&overview.waiters_of_host);
+        text += &format!("\n{}", waiter_table(&waiters, None));
     }
     text += &short_cards(overview, None);
     text.extend(not_shown(overview).map(|line| line + "\n"));
@@ -118,24 +126,32 @@ struct Sections<'a> {
     overview: &'a Overview,
     troubles: Vec<(&'a Key, &'a Diagnosis)>,
     busy: Vec<LockLine<'a>>,
+    waiters: Vec<&'a Waiter>,
     /// Scheduled keys first.
     idle: Vec<&'a Key>,
 }
 
 impl<'a> Sections<'a> {
-    /// With `all`, the locks of keys in trouble are listed as well as their diagnoses.
+    /// With `all`, the locks of keys in trouble are listed as well as their diagnoses. And every
+    /// scheduled key is among the idle ones, whose table has the next due time.
     fn of(overview: &'a Overview, all: bool) -> Self {
         let lines = locks::of(overview).into_iter();
         let (idle, mut busy): (Vec<_>, Vec<_>) = lines.partition(|line| line.schedule.is_some());
         busy.retain(|line| all || !line.is_in_trouble);
-        let idle = idle.iter().filter(|line| !line.is_in_trouble);
+        let scheduled = if all {
+            Vec::from_iter(overview.schedules.iter().map(|state| state.job.key()))
+        } else {
+            let well = idle.iter().filter(|line| !line.is_in_trouble);
+            well.map(|line| line.key).collect()
+        };
         let is_retired = |key: &Key| overview.facts(key).past.is_retired();
         Self {
             overview,
             troubles: overview.troubles(),
             busy,
-            idle: idle
-                .map(|line| line.key)
+            waiters: overview.waiters_of_host.iter().collect(),
+            idle: scheduled
+                .into_iter()
                 .chain(former_keys(overview).filter(|key| all || !is_retired(key)))
                 .collect(),
         }
@@ -150,7 +166,9 @@ impl<'a> Sections<'a> {
         });
         let verdict = match (trouble_summary(overview), overview.schedules.len()) {
             (Some(total), _) => Some(format!("{total}: {}.", Vec::from_iter(kinds).join(", "))),
-            (None, 0) if self.busy.is_empty() => Some(nothing(overview).to_owned()),
+            (None, 0) if self.busy.is_empty() && self.waiters.is_empty() => {
+                Some(nothing(overview).to_owned())
+            }
             (None, 0) => None,
             (None, _) => Some(self.good_news()),
         };
@@ -158,6 +176,9 @@ impl<'a> Sections<'a> {
         let mut sentences = Vec::from_iter(verdict);
         if self.troubles.is_empty() && !counts.is_empty() {
             sentences.push(counts + ".");
+        }
+        if !self.waiters.is_empty() {
+            sentences.push(format!("{} waiting.", self.waiters.len()));
         }
         let mut lines = wrapped(&sentences.join(" "), most, 0);
         if self.troubles.is_empty() && !overview.schedules.is_empty() {
@@ -216,6 +237,7 @@ impl<'a> Sections<'a> {
             text += WHAT_TO_DO;
         }
         let busy = keep(&mut self.busy, &mut room);
+        let waiters = keep(&mut self.waiters, &mut room);
         if !self.overview.diagnoses.is_empty() {
             room = 0;
         }
@@ -223,6 +245,9 @@ impl<'a> Sections<'a> {
         let mut rest = Vec::new();
         if !busy.is_empty() {
             rest.push(locks::counts(&busy));
+        }
+        if !waiters.is_empty() {
+            rest.push(format!("{} waiting", waiters.len()));
         }
         if !idle.is_empty() {
             rest.push(format!("{} idle", idle.len()));
@@ -246,9 +271,11 @@ impl<'a> Sections<'a> {
     fn tables(&self, screen: Option<Screen>) -> Vec<KeyedLine> {
         let troubled = self.troubles.iter().map(|(key, _)| *key).collect();
         let busy = self.busy.iter().map(|line| line.key).collect();
-        let tables: [(&Vec<&Key>, String); 3] = [
+        let awaited = self.waiters.iter().map(|waiter| &waiter.key).collect();
+        let tables: [(&Vec<&Key>, String); 4] = [
             (&troubled, trouble_table(&self.troubles, screen)),
             (&busy, locks::table(&self.busy, self.overview, screen)),
+            (&awaited, waiter_table(&self.waiters, screen)),
             (&self.idle, idle_table(&self.idle, self.overview, screen)),
         ];
         let mut lines = Vec::new();
@@ -278,19 +305,43 @@ fn trouble_table(troubles: &[(&Key, &Diagnosis)], screen: Option<Screen>) -> Str
     table(&columns, rows, screen)
 }
 
-fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> String {
+fn waiter_table(waiters: &[&Waiter], screen: Option<Screen>) -> String {
     let columns = [
         column("KEY", WHOLE, 0),
-        column("LAST OK", WHOLE, 0).in_zone(overview.now),
+        column("STATE", 7, 0),
+        column("FOR", 7, 0),
+        column("WAITER", WHOLE, 0),
+        column("PID", WHOLE, 1),
+    ];
+    let rows = waiters.iter().map(|waiter| {
+        let cells = [
+            waiter.key.to_string(),
+            "waiting".to_owned(),
+            rough(waiter.waiting),
+            format!("{}@{}", waiter.user, waiter.host),
+            waiter.pid.to_string(),
+        ];
+        (cells, Tone::Good)
+    });
+    table(&columns, rows, screen)
+}
+
+fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> String {
+    // Beside long keys, the next due time is the last to go.
+    let has_due_times = keys.iter().any(|key| overview.schedule_of(key).is_some());
+    let columns = [
+        column("KEY", WHOLE, 0),
+        column("LAST OK", WHOLE, u8::from(has_due_times)).in_zone(overview.now),
         column("HOST", WHOLE, 3),
         column("TOOK", WHOLE, 4),
-        column("NEXT DUE", WHOLE, 1),
+        column("NEXT DUE", WHOLE, 0),
         column("LAST RUN", WHOLE, 2),
     ];
     let rows = keys.iter().map(|key| {
         let facts = overview.facts(key);
         let run = facts.success();
-        let last = facts.past.last.as_deref();
+        let failure = facts.past.last.as_deref().filter(|last| !last.succeeded());
+        let ending = failure.map(|run| facts.past.resolution.as_deref().unwrap_or(run));
         let last_ok = match &run {
             Some(run) => Some(moment(run.at, overview.now)),
             // In a pipe, the columns are for programs.
@@ -301,12 +352,15 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
             last_ok,
             run.as_ref().map(|run| run.host.clone()),
             run.and_then(|run| run.took).map(rough),
-            facts
-                .schedule
-                .map(|schedule| moment(schedule.job.due_at(), overview.now)),
-            last.filter(|last| !last.succeeded()).map(outcome),
+            facts.next_due().map(|at| moment(at, overview.now)),
+            ending.map(outcome),
         ];
-        (cells.map(Option::unwrap_or_default), Tone::Good)
+        let tone = if overview.diagnoses.contains_key(*key) {
+            Tone::Bad
+        } else {
+            Tone::Good
+        };
+        (cells.map(Option::unwrap_or_default), tone)
     });
     table(&columns, rows, screen)
 }

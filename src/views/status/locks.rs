@@ -9,7 +9,7 @@ use crate::lock::{Holder, Key, Kind, SHARED, State};
 use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone};
 use crate::output::sentences::{at_host, end_of, frequency};
-use crate::output::table::{self, WHOLE, column};
+use crate::output::table::{self, TableColumn, WHOLE, column};
 use crate::output::text::{moment_in_zone, rough};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
@@ -87,7 +87,37 @@ pub(super) fn counts(lines: &[LockLine<'_>]) -> String {
 }
 
 pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<Screen>) -> String {
-    let columns = [
+    let rows = lines.iter().map(|line| row(line, overview));
+    table::table(&columns(), rows, screen)
+}
+
+/// Returns the table for a pipe, with each job's next due time. That comes last in its line, because
+/// scripts count the columns and the lines.
+pub(super) fn table_with_due_times(lines: &[LockLine<'_>], overview: &Overview) -> String {
+    let mut columns = columns();
+    let full_length = columns.len();
+    columns.push(column("NEXT DUE", WHOLE, 0));
+    let rows = lines.iter().map(|line| {
+        let (mut cells, tone) = row(line, overview);
+        // A blocked job has a line for its schedule as well.
+        let is_line_of_job = line.schedule.is_some() || !overview.is_idle(line.key);
+        let next = overview
+            .facts(line.key)
+            .next_due()
+            .filter(|_| is_line_of_job);
+        let next = next.map(|at| moment_in_zone(at, overview.now));
+        if cells.len() == full_length {
+            cells.push(next.unwrap_or_default());
+        } else if let (Some(next), Some(rest_of_line)) = (next, cells.last_mut()) {
+            *rest_of_line += &format!(" (next due {next})");
+        }
+        (cells, tone)
+    });
+    table::table(&columns, rows, None)
+}
+
+fn columns() -> Vec<TableColumn> {
+    vec![
         column("", 1, 0),
         column("KEY", WHOLE, 0),
         column("STATE", 7, 0),
@@ -99,23 +129,26 @@ pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<
         column("USUAL", 6, 4),
         column("COMMAND", 24, 6),
         column("NOTE", 24, 5),
-    ];
-    let rows = lines.iter().map(|line| {
-        let mark = if line.is_in_trouble { "!" } else { "" };
-        let tone = if line.is_in_trouble {
-            Tone::Bad
-        } else {
-            Tone::Good
-        };
-        let name = match line.rows.first().map_or(0, |row| row.slots) {
-            0 | 1 => line.key.to_string(),
-            SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
-            slots => format!("{} {}/{slots}", line.key, line.rows.len()),
-        };
-        let cells = [mark.to_owned(), name, line.state.to_owned()];
-        (cells.into_iter().chain(details(line, overview)), tone)
-    });
-    table::table(&columns, rows, screen)
+    ]
+}
+
+fn row(line: &LockLine<'_>, overview: &Overview) -> (Vec<String>, Tone) {
+    let mark = if line.is_in_trouble { "!" } else { "" };
+    let tone = if line.is_in_trouble {
+        Tone::Bad
+    } else {
+        Tone::Good
+    };
+    let name = match line.rows.first().map_or(0, |row| row.slots) {
+        0 | 1 => line.key.to_string(),
+        SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
+        slots => format!("{} {}/{slots}", line.key, line.rows.len()),
+    };
+    let cells = [mark.to_owned(), name, line.state.to_owned()];
+    (
+        cells.into_iter().chain(details(line, overview)).collect(),
+        tone,
+    )
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.

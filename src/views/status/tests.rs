@@ -1,8 +1,11 @@
+use std::time::Duration;
+
 use super::*;
 use crate::health::Overview;
 use crate::health::tests::{dated, overview_of};
 use crate::lock::Key;
 use crate::output::Screen;
+use crate::output::text::moment_in_zone;
 
 const STUCK: &str = "daily, ok 3d, held 2d, waiter";
 const WELL: &str = "daily, ok 5h, done";
@@ -118,6 +121,12 @@ fn names_stay_whole_while_other_columns_can_go() {
     assert!(!text.contains("USUAL"), "{text}");
 }
 
+/// Returns the next due time of a daily job whose last success, of 50m, ended whole days ago.
+fn after_a_failure(overview: &Overview) -> String {
+    let rest_of_day = Duration::from_secs(86_400 - 50 * 60);
+    moment_in_zone(overview.now + rest_of_day, overview.now)
+}
+
 fn card_of(scenario: &str) -> String {
     let key = Key::from_store("k".into());
     let mut overview = overview_of(&[("k", scenario)]);
@@ -145,10 +154,14 @@ fn a_card_answers_what_people_ask() {
             |  [2Jtwo
   last ok   <2d> on web-2, after 50m
   due       every 1d; overdue for 1d
+  next due  NEXT
   do now    cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh
             as deploy on web-2, once the cause is fixed
 ";
-    assert_eq!(card_of("daily, ok 2d, failed 1h"), dated(failing));
+    let scenario = "daily, ok 2d, failed 1h";
+    let failing =
+        dated(failing).replace("NEXT", &after_a_failure(&overview_of(&[("k", scenario)])));
+    assert_eq!(card_of(scenario), failing);
     assert!(card_of("blocked").contains("  to end it dblock unblock k\n"));
     assert!(card_of("slot 9s").starts_with("k (slot 1 of 3): held for 9s"));
     assert!(card_of("ok 1h").starts_with("k: free\n"));
@@ -171,5 +184,52 @@ fn a_key_that_nobody_used_may_be_misspelt() {
     assert_eq!(
         card(Some("nightly-etl")),
         "nightly: never seen; did you mean nightly-etl?\n"
+    );
+}
+
+#[test]
+fn the_whole_list_has_the_next_due_time_of_every_job() {
+    let long_key = "k".repeat(60);
+    for scenario in [
+        "daily, ok 2d",
+        "daily, ok 2d, failed 1h",
+        "daily, ok 2d, held 1m",
+    ] {
+        let overview = overview_of(&[(&long_key, scenario)]);
+        let next = after_a_failure(&overview);
+        let (without_zone, _) = next.rsplit_once(' ').expect("a zone");
+        let text = list_text(&overview, screen(80), true);
+        let (_, table) = text.split_once("NEXT DUE").expect(&text);
+        assert!(table.contains(without_zone), "{text}");
+
+        // In a pipe, each line only grows at its end.
+        let [brief, whole] = [false, true].map(|all| list_text(&overview, None, all));
+        assert!(whole.contains(&next), "{whole}");
+        assert_eq!(brief.lines().count(), whole.lines().count(), "{whole}");
+        for (brief, whole) in brief.lines().zip(whole.lines()) {
+            assert!(whole.starts_with(brief), "{brief}\n{whole}");
+        }
+    }
+}
+
+#[test]
+fn a_card_without_output_says_where_to_look() {
+    let card = |scenario| {
+        let overview = overview_of(&[("k", scenario)]);
+        card(&Key::from_store("k".into()), &overview, None, screen(80))
+    };
+    let hint = "  output    look in cron's mail, or in the job's log on web-2
+            to see its last lines here, run the job with --keep-output
+";
+    assert!(card("failed 1h").contains(hint), "{}", card("failed 1h"));
+    assert!(!card("failed 2h, ok 1h").contains("output"));
+    let without_history = card("daily, ok 2d, failed 1h, no-history");
+    assert!(
+        without_history.contains("on the host that ran it"),
+        "{without_history}"
+    );
+    assert!(
+        !without_history.contains("--keep-output"),
+        "{without_history}"
     );
 }

@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use crate::support::dblock::Dblock;
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
+use crate::support::pty::Terminal;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::wire::ServerError;
@@ -25,6 +26,7 @@ use crate::support::{assert_in_time, assert_promise, on_every_store, soak, wait}
 
 on_every_store!(
     a_waiter_is_shown_while_it_waits,
+    a_terminal_shows_the_holder_and_the_place_at_once,
     stale_waiter_is_hidden,
     a_wait_ends_in_time,
     timing_a_signal_ends_a_wait_at_once,
@@ -161,6 +163,9 @@ fn long_wait_names_the_holder() {
     let pid = format!("(pid {}, ", holder.pid());
     assert!(lines.iter().all(|line| line.contains(&pid)), "{lines:?}");
     assert!(lines[0].contains("waiting at position 2 of 2"), "{lines:?}");
+    // It has slept since it read the key, so it cannot know how long the lease has been held.
+    let is_current = (29..60).any(|age| lines[0].contains(&format!("held for {age}s")));
+    assert!(is_current || lines[0].contains("as last seen"), "{lines:?}");
     assert!(!lines[1].contains("waiting"), "{lines:?}");
     gate.open();
     holder.wait().code(0).quiet();
@@ -179,6 +184,68 @@ fn non_ascii_key_has_a_queue() {
     holder.wait().code(0).quiet();
     next.wait().code(0);
     await_no_traces(&store);
+}
+
+fn a_terminal_shows_the_holder_and_the_place_at_once(store: &TestStore) {
+    let gate = store.gate();
+    let holder = store.run("k").hold(&gate.wait());
+    let soon = Duration::from_secs(15);
+    let mut terminals = Vec::new();
+    for place in ["1 of 1", "2 of 2"] {
+        let mut terminal = Terminal::of(store, "dblock run --key k --wait -- echo ran");
+        let line = terminal.expect_within(soon, &format!("; waiting at position {place}"));
+        assert!(line.contains(&format!("(pid {}, ", holder.pid())), "{line}");
+        terminals.push(terminal);
+    }
+    gate.open();
+    holder.wait().code(0).quiet();
+    for mut terminal in terminals {
+        terminal.expect("ran");
+        terminal.end().code(0);
+    }
+}
+
+#[test]
+fn a_terminal_shows_what_a_block_waits_for() {
+    let store = TestStore::embedded();
+    let gate = store.gate();
+    let holder = store.run("k").hold(&gate.wait());
+    let mut terminal = Terminal::of(&store, "dblock block k --wait 1m");
+    terminal.expect("\"k\" has been held for ");
+    gate.open();
+    holder.wait().code(0);
+    terminal.end().code(0);
+}
+
+#[test]
+fn status_of_a_host_lists_its_waiters_only_as_text() {
+    let store = TestStore::embedded();
+    let gate = store.gate();
+    let holder = store.run("k").hold(&gate.wait());
+    let on_web_1 = "exec unshare -ru sh -c 'hostname web-1 && exec \"$@\"' - dblock run";
+    let waiter = store
+        .shell(&format!("{on_web_1} -k k --wait -- true"))
+        .start();
+    await_waiters(&store, 1);
+    let status = |words: &str| {
+        let output = store.shell(&format!("dblock status --host {words}")).run();
+        output.code(0).text().to_owned()
+    };
+    for name in ["web-1", "WEB-1", "web-1.example.com."] {
+        let text = status(name);
+        assert!(
+            text.contains("k    waiting") && text.contains("@web-1"),
+            "{text}"
+        );
+        assert_eq!(status(&format!("{name} --keys")), "");
+        assert_eq!(status(&format!("{name} --json")).trim(), "[]");
+    }
+    for words in ["web-10", "web-1 --match other", "web-1 --expired"] {
+        assert_eq!(status(words), "no lock matches the filter\n");
+    }
+    gate.open();
+    holder.wait().code(0);
+    waiter.wait().code(0);
 }
 
 fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
