@@ -8,7 +8,8 @@ use anyhow::Error;
 
 use super::session::Session;
 use crate::lock::{Claimant, End, Ends, Entry, Grant, Key, Owner, Query, State, Token};
-use crate::store;
+use crate::store::{self, Store};
+use crate::system::moment::StoreTime;
 
 /// Moves the expired leases of a key to the history. Returns whether there were any.
 pub(super) fn clear_expired(session: &mut Session, key: &Key) -> Result<bool, Error> {
@@ -27,16 +28,18 @@ pub(super) fn record_command(
     by: Claimant,
     what: &str,
 ) -> Result<(), Error> {
-    record_next(session, &Entry::key_of_commands(key), |_| {
+    record_next(session, &Entry::key_of_commands(key), None, |_| {
         Entry::of_command(key, by, what)
     })
 }
 
 /// Adds an entry after a key's last one, even within the same millisecond. `make` gets the grant of
 /// that one, because every version takes the token of the last entry for that of the last lease.
+/// `now` is the store's time, if the caller has just read it.
 pub(super) fn record_next(
     session: &mut Session,
     key: &Key,
+    mut now: Option<StoreTime>,
     make: impl FnOnce(&Grant) -> Entry,
 ) -> Result<(), Error> {
     let last = session
@@ -50,8 +53,12 @@ pub(super) fn record_next(
     };
     let mut entry = make(last.as_ref().map_or(&no_grant, |last| &last.grant));
     if let Some(last_end) = last.and_then(|last| last.ended_at) {
-        let times = session.ask(|store| store::amend(store, key, |_, now| now.store_time()))?;
-        let now = times.last().map(|now| now.unix_millis());
+        if now.is_none() {
+            let read_time =
+                |store: &mut dyn Store| store::amend(store, key, |_, now| now.store_time());
+            now = session.ask(read_time)?.pop();
+        }
+        let now = now.map(StoreTime::unix_millis);
         entry.ended_at = now.max(Some(last_end.saturating_add(1)));
     }
     session.optional(|store| store.record(&entry))

@@ -9,13 +9,15 @@ use crate::cli::{ResolveArgs, WithPattern};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
 use crate::health::{Overview, Trouble};
-use crate::lock::{Entry, Holder, Key, Who};
+use crate::lock::rules::{self, Rows};
+use crate::lock::{Entry, Holder, Key, Now, State, Who};
 use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
 use crate::output::{self, on_key, plain};
 use crate::records::Ledger;
-use crate::schedule;
+use crate::schedule::{self, ScheduleState};
 use crate::store::{self, StoreError};
+use crate::system::moment::StoreTime;
 
 pub(super) fn resolve(
     mut session: Session,
@@ -23,11 +25,11 @@ pub(super) fn resolve(
 ) -> Result<Exit, Error> {
     match &args.r#match {
         Some(pattern) => resolve_all(session, pattern, &args.rest),
-        None => resolve_one(
-            &mut session,
-            required_key(&args.rest.key)?,
-            &args.rest.reason,
-        ),
+        None => {
+            let key = required_key(&args.rest.key)?;
+            let overview = read(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
+            resolve_one(&mut session, &overview, key, &args.rest.reason)
+        }
     }
 }
 
@@ -37,7 +39,8 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
         let why = "there is no terminal to ask for confirmation: use --yes";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
-    let overview = read(&mut session, &RowFilter::matching(Some(pattern)))?;
+    let filter = RowFilter::matching(Some(pattern));
+    let overview = read(&mut session, &filter)?;
     let mut keys = overview.keys();
     keys.retain(|key| !Ledger::is_key(key) && can_be_resolved(&overview, key));
     let (running, keys): (Vec<&Key>, Vec<&Key>) = keys
@@ -54,14 +57,17 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
         ));
         return Ok(Status::NotHeld.into());
     }
-    if !args.yes && !keys.is_empty() && !output::confirm(&question(&overview, &keys))? {
+    let asks = !args.yes && !keys.is_empty();
+    if asks && !output::confirm(&question(&overview, &keys))? {
         console.warn(&"nothing was resolved: not confirmed");
         return Ok(Status::Usage.into());
     }
+    // The question may have stood for a while.
+    let newer = asks.then(|| read(&mut session, &filter)).transpose()?;
+    let latest = newer.as_ref().unwrap_or(&overview);
     let mut is_one_running = !running.is_empty();
     for (done, key) in keys.iter().enumerate() {
-        // Each is read again, because the question may have stood for a while.
-        let exit = resolve_one(&mut session, key, &args.reason)
+        let exit = resolve_one(&mut session, latest, key, &args.reason)
             .with_context(|| format!("only {done} of {} keys are resolved", keys.len()))?;
         is_one_running |= exit == Status::Busy.into();
     }
@@ -83,14 +89,18 @@ fn question(overview: &Overview, keys: &[&Key]) -> String {
     )
 }
 
-fn resolve_one(session: &mut Session, key: &Key, reason: &str) -> Result<Exit, Error> {
+/// Resolves a key if `before` shows a reason to. The write itself notices a job that has started since.
+fn resolve_one(
+    session: &mut Session,
+    before: &Overview,
+    key: &Key,
+    reason: &str,
+) -> Result<Exit, Error> {
     let console = session.console;
-    let filter = RowFilter::of_keys(vec![key.clone()]);
-    let before = read(session, &filter)?;
-    if let Some(run) = running_job(&before, key) {
+    if let Some(run) = running_job(before, key) {
         return Ok(refuse_running(session, run));
     }
-    if !can_be_resolved(&before, key) {
+    if !can_be_resolved(before, key) {
         let hint = match before.diagnoses.get(key) {
             Some(_) => format!("; see '{}'", on_key("status", key)),
             None => did_you_mean(session, key),
@@ -101,26 +111,50 @@ fn resolve_one(session: &mut Session, key: &Key, reason: &str) -> Result<Exit, E
 
     let who = config::claimant(&["dblock".into(), "resolve".into()], None);
     let by = at_host(&who);
-    let rule = |rows: &mut _, now| schedule::resolve(rows, &by, reason, now);
+    let rule = |rows: &mut Rows, now| {
+        schedule::resolve(rows, &by, reason, now).map(|()| Afterwards::of(rows, now))
+    };
     let answers = session.ask(|store| store::amend(store, key, rule))?;
     // The last answer is that of the last attempt, after any concurrent change.
     if let Some(Err(run)) = answers.last() {
         return Ok(refuse_running(session, run));
     }
-    operator_entries::clear_expired(session, key)?;
-    operator_entries::record_next(session, key, |grant| Entry::resolution(grant, who, reason))?;
+    // Each server of a quorum has answered, and some may be behind.
+    let answers = || answers.iter().flatten();
+    if answers().any(|answer| answer.has_expired_lease) {
+        operator_entries::clear_expired(session, key)?;
+    }
+    let now = answers().map(|answer| answer.now).max();
+    let entry = |grant: &_| Entry::resolution(grant, who, reason);
+    operator_entries::record_next(session, key, now, entry)?;
 
-    let after = read(session, &filter)?;
-    let facts = after.facts(key);
-    let next = facts.schedule.map(|state| {
-        let at = moment_in_zone(state.job.due_at(), state.job.now);
-        format!("; it is due again at {at}")
-    });
+    let due_at = answers().filter_map(|answer| answer.due_at).max();
+    let next = due_at
+        .zip(now)
+        .map(|(at, now)| format!("; it is due again at {}", moment_in_zone(at, now)));
     console.notice(&format_args!(
         "\"{key}\" is resolved{}",
         next.unwrap_or_default()
     ));
     Ok(Exit::SUCCESS)
+}
+
+/// What a key's rows show once it is resolved, which saves reading them again.
+struct Afterwards {
+    now: StoreTime,
+    has_expired_lease: bool,
+    due_at: Option<StoreTime>,
+}
+
+impl Afterwards {
+    fn of(rows: &Rows, now: Now) -> Self {
+        let holders = rules::holders(rows, now);
+        Self {
+            now: now.store_time(),
+            has_expired_lease: holders.iter().any(|row| row.state == State::Expired),
+            due_at: ScheduleState::of(rows, now).map(|state| state.job.due_at()),
+        }
+    }
 }
 
 /// Reads the keys. Without their history, some would seem to have nothing to resolve.

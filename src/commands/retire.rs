@@ -42,7 +42,9 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     }
     let who = config::claimant(&["dblock".into(), "retire".into()], None);
     if has_failed {
-        operator_entries::record_next(&mut session, key, |grant| Entry::retirement(grant, who))?;
+        operator_entries::record_next(&mut session, key, None, |grant| {
+            Entry::retirement(grant, who)
+        })?;
     } else {
         operator_entries::record_command(&mut session, key, who, Entry::RETIRED)?;
     }

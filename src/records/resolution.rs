@@ -39,6 +39,8 @@ impl Resolution {
 
     /// Writes the record, with as much of its texts as fits.
     pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
+        // Each turn of the loop encodes the whole record.
+        self.reason = self.reason.chars().take(ROW_CHARS).collect();
         while codec::encode(&self).chars().count() > ROW_CHARS {
             if self.reason.pop().or_else(|| self.by.pop()).is_none() {
                 self.success = None;

@@ -274,6 +274,7 @@ mod tests {
             from,
             to,
             lanes: Default::default(),
+            ends_of_failures: Vec::new(),
         }
     }
 

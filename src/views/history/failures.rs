@@ -15,7 +15,7 @@ pub(super) struct Failures<'a> {
     pub last: &'a Entry,
     /// Such as `failed 4 times since Mon 04:04 (exit 3)`.
     pub sentence: String,
-    /// Whether a later run has succeeded.
+    /// Whether a later run has succeeded, or a person has dealt with the failures.
     recovered: bool,
 }
 
@@ -23,7 +23,8 @@ impl<'a> Failures<'a> {
     /// Returns the failures of each key: ongoing ones first, then the most recent.
     pub(super) fn of(timeline: &HistoryChart<'a>) -> Vec<Self> {
         let mut keys: BTreeMap<&Key, Vec<&Entry>> = BTreeMap::new();
-        for entry in timeline.bars().filter_map(Bar::entry) {
+        let leases = timeline.bars().filter_map(Bar::entry);
+        for entry in leases.chain(timeline.ends_of_failures.iter().copied()) {
             keys.entry(&entry.grant.key).or_default().push(entry);
         }
         let among = |runs| Self::among(runs, timeline.to);
@@ -46,16 +47,18 @@ impl<'a> Failures<'a> {
             }
             count => format!("failed {count} times since {since} (last: {how})"),
         };
-        let success = good
-            .iter()
-            .find(|run| run.succeeded() && run.ended_at > last.ended_at);
+        let mut later = good.iter().filter(|run| run.ended_at > last.ended_at);
+        let command = later.clone().find(|entry| entry.is_by_operator());
+        let success = later.find(|run| run.succeeded());
         if let Some(success) = success {
             sentence += &format!("; ok since {}", moment(success.ended_at?, now));
+        } else if let Some(command) = command {
+            sentence += &format!("; {} {}", outcome(command), moment(command.ended_at?, now));
         }
         Some(Self {
             last,
             sentence,
-            recovered: success.is_some(),
+            recovered: success.or(command).is_some(),
         })
     }
 }

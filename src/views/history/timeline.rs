@@ -197,6 +197,8 @@ pub(crate) struct HistoryChart<'a> {
     pub(super) from: i64,
     pub(super) to: i64,
     pub(super) lanes: BTreeMap<&'a str, Lane<'a>>,
+    /// The entries with which `resolve` and `retire` have ended failures. They are no leases.
+    pub(super) ends_of_failures: Vec<&'a Entry>,
 }
 
 impl<'a> HistoryChart<'a> {
@@ -218,7 +220,7 @@ impl<'a> HistoryChart<'a> {
             .filter_map(|row| Bar::of_row(row, now))
             .filter(|bar| bar.glyph != Glyph::Broken || Some(bar.to) >= since);
         let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
-        let leases = entries.iter().filter(|entry| entry.kind != Kind::Block);
+        let leases = entries.iter().filter(|entry| !entry.is_by_operator());
         for bar in leases.filter_map(Bar::of_entry).chain(current) {
             let key = bar.grant.key.as_str();
             let host = &bar.claimant.host;
@@ -240,7 +242,13 @@ impl<'a> HistoryChart<'a> {
                 lanes.entry(hour.key.as_str()).or_default().skips.push(hour);
             }
         }
-        Self { from, to, lanes }
+        let ends_failures = |entry: &&Entry| entry.is_by_operator() && entry.kind != Kind::Block;
+        Self {
+            from,
+            to,
+            lanes,
+            ends_of_failures: entries.iter().filter(ends_failures).collect(),
+        }
     }
 
     /// Adds the diagnoses and the missed due times to the lanes of keys.

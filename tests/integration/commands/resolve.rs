@@ -1,5 +1,7 @@
 //! `dblock resolve`.
 
+use std::time::Duration;
+
 use nix::sys::signal::Signal::SIGTERM;
 
 use crate::support::fleet::{
@@ -179,4 +181,60 @@ fn a_pattern_lists_the_keys_in_trouble_and_asks() {
             .text()
             .contains("FAILING")
     );
+}
+
+#[test]
+fn it_is_shown_as_a_resolution_and_not_as_a_run() {
+    let store = TestStore::embedded();
+    for _ in 0..2 {
+        store.run("k").job("false").run().code(1);
+    }
+    let text = |line| store.shell(line).run().code(0).text().to_owned();
+    let summary = || {
+        let page = text("dblock history --html /dev/stdout | cat");
+        let row = page
+            .split("<tr>")
+            .find(|row| row.starts_with("<th scope=\"row\">k<"));
+        let (row, _) = row.expect("a row").split_once("</tr>").expect("its end");
+        row.to_owned()
+    };
+    let before = summary();
+    text("dblock resolve k --reason known");
+    assert_eq!(summary(), before);
+    let chart = text("dblock history --timeline");
+    assert!(
+        chart.contains("(exit 1); resolved ") && !chart.contains("acquire"),
+        "{chart}"
+    );
+    let list = text("dblock status --all");
+    assert!(
+        list.contains("resolved") && !list.contains("failed"),
+        "{list}"
+    );
+}
+
+#[test]
+fn a_long_reason_takes_no_longer() {
+    let store = TestStore::embedded();
+    store.run("k").args(["--every=1d", "false"]).run().code(1);
+    let reason = "x".repeat(120_000);
+    let call = store.dblock().args(["resolve", "k", "--reason", &reason]);
+    call.run().code(0).took_at_most(Duration::from_secs(10));
+}
+
+#[test]
+fn a_pattern_takes_few_round_trips_for_each_key() {
+    let round_trips = |keys: usize| {
+        let store = TestStore::on_server();
+        for number in 0..keys {
+            let run = store.run(&format!("k{number}"));
+            run.args(["--every=1d", "false"]).run().code(1);
+        }
+        let (url, proxy) = store.proxy();
+        let call = store.shell("dblock resolve --match 'k*' --yes --reason known");
+        call.env("DBLOCK_URL", url).run().code(0);
+        proxy.round_trips()
+    };
+    let (few, many) = (round_trips(1), round_trips(5));
+    assert!(many <= few + 4 * 7, "{few} and {many}");
 }
