@@ -76,8 +76,8 @@ jobs:
           GH_TOKEN: ${{ github.token }}
 
   # One image for both architectures, as REGISTRY/OWNER/REPOSITORY:1.2.3. The repository's variable
-  # REGISTRY names the registry. Any but GitHub's own needs the secret REGISTRY_PASSWORD, and the
-  # variable REGISTRY_USER.
+  # REGISTRY names the registry. For GitHub's own, set the variable REGISTRY_IS_GITHUB to true. Any other
+  # needs the secret REGISTRY_PASSWORD, and the variable REGISTRY_USER.
   image:
     needs: publish
     if: vars.REGISTRY != ''
@@ -109,10 +109,11 @@ jobs:
           done
       - name: Push it
         run: |
+          : "${PASSWORD:?set the secret REGISTRY_PASSWORD, or the variable REGISTRY_IS_GITHUB}"
           buildah login --username "$LOGIN" --password-stdin "$REGISTRY" <<<"$PASSWORD"
           buildah manifest push --all dblock "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
         env:
           REGISTRY: ${{ vars.REGISTRY }}
           LOGIN: ${{ vars.REGISTRY_USER || github.actor }}
           # The workflow's own token must not go to somebody else's registry.
-          PASSWORD: ${{ secrets.REGISTRY_PASSWORD || (vars.REGISTRY_USER == '' && github.token) || '' }}
+          PASSWORD: ${{ secrets.REGISTRY_PASSWORD || (vars.REGISTRY_IS_GITHUB == 'true' && github.token) || '' }}

@@ -78,3 +78,12 @@ fn the_example_of_a_service_is_a_valid_command() {
     let parsed = dblock::cli::command().try_get_matches_from(words);
     assert!(parsed.is_ok(), "{parsed:?}");
 }
+
+#[test]
+fn the_token_of_a_release_goes_to_a_registry_only_on_request() {
+    let workflow = read(".github/workflows/release.yml");
+    let (_, image) = workflow.split_once("\n  image:").expect("the job");
+    let on_request = "(vars.REGISTRY_IS_GITHUB == 'true' && github.token)";
+    assert!(image.contains(on_request));
+    assert!(!image.replace(on_request, "").contains("github.token"));
+}
