@@ -42,9 +42,19 @@ pub(super) fn to_host(
 pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
     let greeted = Packets::greet(dial.open_plain()?, dial);
     let (packets, greeting) = greeted.map_err(|error| at_login(&error, dial.server, false))?;
+    if is_vitess(&greeting.server_version_str()) {
+        let why = "is Vitess, which cannot parse dblock's statements; use MySQL or MariaDB";
+        return Err(StoreError::Denied(format!("{} {why}", dial.server)).into());
+    }
     let encrypted = packets.is_encrypted();
     Connection::log_in(packets, &greeting, database, dial)
         .map_err(|error| at_login(&error, dial.server, encrypted))
+}
+
+/// Vitess knows only a plain `ROLLBACK`, and its error for any other looks like an outage.
+fn is_vitess(version: &str) -> bool {
+    let version = version.to_lowercase();
+    version.ends_with("-vitess") || version.ends_with("-planetscale")
 }
 
 /// Logs in through the usual socket where `localhost` has refused the login over TCP, as it

@@ -157,6 +157,11 @@ fn version(facts: &ServerFacts) -> Finding {
         "dblock is not tested with such an old server",
         "upgrade to MySQL 5.7, MariaDB 10.5 or newer",
     )
+    .warn_if(
+        text.contains("-TiDB-"),
+        "TiDB's fencing tokens may be out of order, because AUTO_INCREMENT rises only within one node",
+        "let no job rely on the order of tokens, or keep the locks in MySQL or MariaDB",
+    )
 }
 
 fn writable(facts: &ServerFacts) -> Finding {
@@ -424,6 +429,7 @@ mod tests {
             ("9.7.4", Ok),
             ("5.7.44-log", Ok),
             ("5.6.51", Warning),
+            ("8.0.11-TiDB-v8.5.3", Warning),
         ] {
             assert_eq!(
                 severity("version", &facts(&[("version", version)])),

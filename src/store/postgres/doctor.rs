@@ -13,6 +13,7 @@ pub(super) struct ServerFacts {
     pub(super) is_pooled: bool,
     pub(super) is_pgpool: bool,
     pub(super) has_fsync: bool,
+    pub(super) is_neon: bool,
     pub(super) encoding: String,
     /// The setting `synchronous_standby_names`.
     pub(super) synchronous: String,
@@ -112,6 +113,10 @@ fn writable(facts: &ServerFacts) -> Finding {
 /// `synchronous_commit` does not matter, because each of dblock's transactions turns it on.
 fn durability(facts: &ServerFacts) -> Finding {
     let fsync = if facts.has_fsync { "on" } else { "off" };
+    if facts.is_neon {
+        let seen = format!("fsync={fsync}; Neon keeps commits on its own storage servers");
+        return Finding::fine("durability", seen);
+    }
     Finding::fine("durability", format!("fsync={fsync}")).warn_if(
         !facts.has_fsync,
         "a power failure loses commits, so a held lock can be granted again",

@@ -40,6 +40,8 @@ pub(super) struct ServerError {
     /// The SQLSTATE.
     pub(super) code: String,
     message: String,
+    /// It is not shown, because it may quote a row.
+    detail: String,
     /// Whether it ends the session.
     pub(super) is_fatal: bool,
     pub(super) is_warning: bool,
@@ -53,6 +55,7 @@ impl ServerError {
             match field.type_() {
                 b'C' => error.code = text,
                 b'M' => error.message = text,
+                b'D' => error.detail = text,
                 // The first may be translated, and pools omit the second.
                 b'S' | b'V' => {
                     error.is_fatal |= text == "FATAL" || text == "PANIC";
@@ -65,6 +68,9 @@ impl ServerError {
     }
 
     fn look_up(&self) -> (Meaning, &'static str) {
+        if self.code == "XX000" && OUTAGES.iter().any(|words| self.detail.contains(words)) {
+            return (Meaning::Gone, SEE_POOL);
+        }
         let found = STATES.iter().find(|(codes, words, ..)| {
             codes.split(' ').any(|code| self.code.starts_with(code)) && self.message.contains(words)
         });
@@ -88,7 +94,7 @@ impl ServerError {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meaning {
     Again,
     Full,
@@ -100,22 +106,42 @@ enum Meaning {
 }
 
 const SEE_LOG: &str = "see the server's log";
+const SEE_POOL: &str = "check the server, and any pool in between";
 const LOGIN: &str = "check the user and the password";
 
+/// Pgpool-II calls any failure during a login one of authentication. These details show an outage.
+const OUTAGES: [&str; 3] = [
+    "all backends are down",
+    "backend response with no data",
+    "unable to read data from socket",
+];
+
 /// SQLSTATEs or their classes, words of the message, meaning and advice. The first match counts.
-/// pgbouncer and Pgpool-II each have one code for most errors, and do not translate them.
+/// Pools have one code for most errors, and do not translate them: pgbouncer has 08P01, and Pgpool-II and
+/// Supavisor have XX000.
 #[rustfmt::skip]
 const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
+    ("08P01", "client connections exceeded", Meaning::Full, "raise that limit of the pool"),
+    ("XX000", "(EMAXCONN", Meaning::Full, "raise that limit of the pool"),
     ("42704", "idle_session_timeout", Meaning::Denied, "lock=session needs PostgreSQL 14 or newer"),
     ("08P01", "authentication failed", Meaning::Denied, LOGIN),
     ("08P01", "login rejected", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
+    ("08P01", "no authentication method", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
+    // The pool could not look the password up, so it has not judged it.
+    ("XX000", "authentication query failed", Meaning::Gone, SEE_POOL),
+    ("XX000", "failed to retrieve authentication", Meaning::Gone, SEE_POOL),
+    ("XX000", "authentication timeout", Meaning::Gone, SEE_POOL),
+    ("XX000", "temporarily blocked", Meaning::Again, "see the pool's log"),
     ("XX000", "authenticat", Meaning::Denied, LOGIN),
+    ("XX000", "user not found in the database", Meaning::Denied, LOGIN),
+    ("XX000", "(ESSLREQUIRED)", Meaning::Denied, "set sslmode=require"),
+    ("XX000", "(EADDRNOTALLOWED)", Meaning::Denied, "add this host's address to the pool's list"),
     ("08P01", "no such", Meaning::Denied, "check the URL, and the pool's users and databases"),
     ("08P01", "does not exist", Meaning::Denied, "check its name in the URL, or create it"),
     ("08P01", "SSL required", Meaning::Denied, "set sslmode=require"),
     ("08P01", "startup parameter", Meaning::Denied, "remove it from the URL"),
-    ("08", "", Meaning::Gone, "check the server, and any pool in between"),
+    ("08", "", Meaning::Gone, SEE_POOL),
     ("25006", "", Meaning::ReadOnly, "name the primary in the URL, or list all hosts"),
     ("28P01", "", Meaning::Denied, LOGIN),
     ("28", "role \"", Meaning::Denied, "name another user, or see 'dblock init --print-sql'"),
@@ -185,5 +211,43 @@ impl Fault {
             _ => FailureKind::Other,
         };
         Failure { error, cause }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The code, the message and the detail that a pool sends, and what they mean.
+    const OF_POOLS: &str = "\
+        XX000 | (EAUTHQUERY) authentication query failed: connection to database not available | | gone
+        XX000 | (EAUTHSECRETS) failed to retrieve authentication secrets: :timeout | | gone
+        XX000 | (EAUTHQUERY) auth_query secret check timed out | | again
+        XX000 | (ECIRCUITBREAKER) too many authentication failures, new connections are temporarily blocked | | again
+        XX000 | (EMAXCONN) max client connections reached, limit: 200 | | full
+        XX000 | (EAUTHQUERY) user not found in the database | | denied
+        XX000 | (ESSLREQUIRED) SSL connection is required for user: jobs | | denied
+        XX000 | authentication failed | pool_do_auth: all backends are down | gone
+        XX000 | failed to authenticate | unable to read data from socket | gone
+        XX000 | authentication timeout | | gone
+        XX000 | md5 authentication failed | password does not match | denied
+        08P01 | client connections exceeded (max_db_client_connections) | | full
+        08P01 | no authentication method is found | | denied
+        08P01 | SASL authentication failed | | denied
+        08P01 | client_login_timeout (server down) | | gone";
+
+    #[test]
+    fn an_outage_behind_a_pool_is_no_wrong_password() {
+        for line in OF_POOLS.lines() {
+            let cells = Vec::from_iter(line.split('|').map(str::trim));
+            let error = ServerError {
+                code: cells[0].to_owned(),
+                message: cells[1].to_owned(),
+                detail: cells[2].to_owned(),
+                ..ServerError::default()
+            };
+            let meaning = format!("{:?}", error.look_up().0);
+            assert_eq!(meaning.to_lowercase(), cells[3], "{line}");
+        }
     }
 }

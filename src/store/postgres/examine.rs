@@ -12,6 +12,7 @@ const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
     substring(replace(version(), '-YB-', 'YugabyteDB'), 'CockroachDB|YugabyteDB') AS imitation, \
     pg_is_in_recovery() AS standby, current_setting('transaction_read_only')::bool AS read_only, \
     current_setting('fsync', true)::bool AS fsync, current_setting('server_encoding') AS encoding, \
+    current_setting('neon.tenant_id', true)<>'' AS neon, \
     current_setting('synchronous_standby_names', true) AS synchronous";
 
 /// Backups and logical subscribers never take over, so they count only if commits may wait for
@@ -139,6 +140,7 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
         is_pooled: client.is_pooled()?,
         is_pgpool: client.is_pgpool()?,
         has_fsync: is("fsync"),
+        is_neon: is("neon"),
         encoding: get("encoding").unwrap_or_default(),
         synchronous: get("synchronous").unwrap_or_default(),
         standbys: match client.ask_if_possible(STANDBYS)? {

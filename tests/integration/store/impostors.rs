@@ -101,6 +101,24 @@ fn a_greeting_without_a_plugin_means_the_old_one() {
 }
 
 #[test]
+fn vitess_is_refused_before_the_login() {
+    for version in ["8.0.40-Vitess", "8.0.23-PlanetScale"] {
+        let output = answered_by(move |mut client| {
+            let mut greeting = wire::greeting(1);
+            let end = greeting.payload.iter().position(|byte| *byte == 0);
+            greeting
+                .payload
+                .splice(1..end.expect("a version"), version.bytes());
+            greeting.write(&mut client)?;
+            ends(&mut client)
+        });
+        output
+            .code(78)
+            .one_line(&["is Vitess", "use MySQL or MariaDB"]);
+    }
+}
+
+#[test]
 fn an_error_in_place_of_a_greeting_may_have_a_state() {
     const SHUT: ServerError = ServerError {
         code: 1130,

@@ -150,6 +150,8 @@ fn unsafe_settings_and_scarce_connections_are_named() {
     let database = Database::new(&server);
     let (url, user, name) = (database.url(), database.user(), database.name());
     Report::of(&url).has("warning", "durability", "fsync=off");
+    server.query(&format!("ALTER ROLE {user} SET neon.tenant_id='0a1b'"));
+    Report::of(&url).has("ok", "durability", "Neon");
 
     server.query("CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0");
     let latin = format!("postgres://{user}@{}/latin", server.host());
