@@ -110,6 +110,9 @@ pub(crate) enum Invocation {
     /// Show the configuration
     Config(ConfigArgs),
     /// Print a completion script for a shell
+    ///
+    /// The scripts for bash, zsh and fish also complete keys: those that 'dblock status --keys --all'
+    /// prints within a second.
     Completions(CompletionsArgs),
     /// Put each job of a crontab under a lock, or check a crontab
     ///

@@ -29,7 +29,7 @@ pub struct StatusArgs {
     /// Print a JSON array
     #[arg(long)]
     pub json: bool,
-    /// Print only the keys, one per line
+    /// Print only the keys, one per line; --all adds those that appear only in the history
     #[arg(long = "keys", conflicts_with_all = ["json", "watch", "check"])]
     pub only_keys: bool,
     /// Refresh continuously; on a terminal, Enter shows a key, / filters, q quits

@@ -9,7 +9,7 @@ mod similar_keys;
 mod text;
 
 pub(super) use self::filter::RowFilter;
-pub(super) use self::former_keys::{FormerKeys, keys_in_use};
+pub(super) use self::former_keys::{FormerKeys, each_batch_of_keys, keys_in_use};
 pub(super) use self::reader::{read_overview, read_overview_with_output};
 pub(super) use self::rows::{each_page, each_row, schedules, waiters};
 pub(super) use self::runs::read_runs;

@@ -26,7 +26,7 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
         return watch(session, &filter);
     }
     let all_held = if args.only_keys {
-        print_keys(&mut session, &filter)?
+        print_keys(&mut session, args, &filter)?
     } else if args.json {
         print_json(&mut session, &filter)?
     } else {
@@ -76,14 +76,26 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     Ok(all_held)
 }
 
-/// Prints the keys, including those that only have a schedule.
-fn print_keys(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
+/// Prints the keys, including those that only have a schedule. With `--all`, those of the history follow.
+fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
     let all_held = each_row(session, filter, |row| keys.extend([row.grant.key]))?;
     let schedules = schedules(session, filter)?;
     keys.extend(schedules.iter().map(|schedule| schedule.job.key()).cloned());
     let lines = keys.iter().map(|key| format!("{key}\n"));
     output::print(&lines.collect::<String>())?;
+    if args.all && filter.keys.is_empty() && args.host.is_none() && !args.expired {
+        // Each batch at once, because completion gives up after a second and takes what has arrived.
+        listing::each_batch_of_keys(session, |batch| {
+            let mut lines = String::new();
+            for key in batch {
+                if filter.shows_key(&key) && keys.insert(key.clone()) {
+                    lines += &format!("{key}\n");
+                }
+            }
+            Ok(output::print(&lines)?)
+        })?;
+    }
     Ok(all_held)
 }
 

@@ -1,7 +1,7 @@
 
 # Completes keys from the store, and the command of a job as if dblock were not there.
 _dblock_or_key() {
-    local command=${COMP_WORDS[1]} word=$2 previous=$3 keys key at
+    local command=${COMP_WORDS[1]} word=$2 previous=$3 is_key= keys key at
     for ((at = 2; at < COMP_CWORD; at++)); do
         if [[ $command == run && ${COMP_WORDS[at]} == -- ]]; then
             if declare -F _command_offset >/dev/null; then
@@ -19,26 +19,30 @@ _dblock_or_key() {
     if [[ $word == --key=* ]]; then
         previous=--key word=${word#--key=}
     fi
-    case $command:$previous in
-        *:-k | *:--key) ;;
-        status:-* | history:-* | metrics:-* | force-release:-* | block:-* | unblock:-* | resolve:-* | retire:-* | check:-* | renew:-* | release:-*)
-            _dblock "$@"
-            return
-            ;;
-        status:* | history:* | metrics:* | force-release:* | block:* | unblock:* | resolve:* | retire:* | check:* | renew:* | release:*)
-            if [[ $word == -* ]]; then
-                _dblock "$@"
-                return
-            fi
-            ;;
+    case $previous in
+        -k | --key) is_key=1 ;;
+        OPTIONS_WITH_VALUE) ;;
         *)
-            _dblock "$@"
-            return
+            case $command in
+                status | history | metrics | force-release | block | unblock | resolve | retire | check | renew | release)
+                    [[ $word == -* ]] || is_key=1
+                    ;;
+            esac
             ;;
     esac
+    if [[ -z $is_key ]]; then
+        if [[ $3 == "=" ]]; then
+            # The word before the equals sign says what kind of value this is.
+            set -- "$1" "$2" "${COMP_WORDS[COMP_CWORD - 2]}"
+        fi
+        _dblock "$@"
+        return
+    fi
+    # Otherwise bash offers file names if no key fits.
+    compopt +o bashdefault +o default 2>/dev/null
     COMPREPLY=()
     # All at once, because the time that this loop takes must not count against the limit.
-    keys=$(timeout 1 dblock status --keys 2>/dev/null)
+    keys=$(timeout 1 dblock status --keys --all 2>/dev/null)
     while IFS= read -r key; do
         if [[ -n $key && $key == "$word"* ]]; then
             printf -v key %q "$key"

@@ -63,6 +63,20 @@ pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<FoundKey
     }
 }
 
+/// Passes all keys that have a history to `each`, first those that may be in trouble. The second batch
+/// repeats them.
+pub(in crate::commands) fn each_batch_of_keys(
+    session: &mut Session,
+    mut each: impl FnMut(BTreeSet<Key>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let relevant = find(session, FormerKeys::Relevant)?;
+    each(relevant.keys)?;
+    if relevant.omits_some {
+        each(find(session, FormerKeys::All)?.keys)?;
+    }
+    Ok(())
+}
+
 /// Returns at least the keys under which a job has run lately.
 pub(in crate::commands) fn keys_in_use(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
     let recent = RecentKeys::new(Ends::All, REACH);

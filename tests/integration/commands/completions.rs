@@ -4,12 +4,35 @@ use crate::support::cleanup;
 use crate::support::pty::Terminal;
 use crate::support::store::TestStore;
 
-/// Returns a store with a held key.
+/// Returns a store with a held key, and one that appears only in the history.
 fn store() -> TestStore<'static> {
     let store = TestStore::embedded();
     let acquire = ["acquire", "--key", "nightly-report", "--ttl", "1h"];
     store.dblock().args(acquire).run().code(0);
+    store.run("deploy-site").job("false").run().code(1);
     store
+}
+
+/// Command lines whose last word is no file, although it begins like one.
+const NO_FILE: [&str; 5] = [
+    "dblock run --ttl fil",
+    "dblock run --ttl=fil",
+    "dblock status --host fil",
+    "dblock run --prefer fil",
+    "dblock status fil",
+];
+
+#[test]
+fn keys_of_the_history_are_printed_only_with_all() {
+    let store = store();
+    for (options, keys) in [
+        ("--keys", "nightly-report\n"),
+        ("--keys --all", "nightly-report\ndeploy-site\n"),
+        ("--keys --all --match d*", "deploy-site\n"),
+    ] {
+        let status = store.dblock().arg("status").args(options.split(' '));
+        status.run().code(0).stdout(keys);
+    }
 }
 
 /// Types the start of a key and Tab, and waits for the completion.
@@ -26,6 +49,27 @@ fn complete(shell: &str, setup: &str) {
         terminal.expect("nightly-report");
         terminal.line("; true");
         terminal.prompt();
+    }
+    terminal.type_text("dblock history --failed de\t");
+    terminal.expect("deploy-site");
+    terminal.line("; true");
+    terminal.prompt();
+
+    let directory = cleanup::directory();
+    std::fs::write(directory.path().join("file-here"), "").expect("a file");
+    // The function shows the words that the shell has ended up with.
+    let show = r#"dblock() { [ "$2" = --keys ] || echo "words:" "$@" "end"; }"#;
+    terminal.command(&format!("cd '{}'; {show}", directory.path().display()));
+    let mut is_file_offered = |begin: &str| {
+        terminal.line(&format!("{begin}\t"));
+        terminal.expect("words:");
+        let words = terminal.expect("end");
+        terminal.prompt();
+        words.contains("file-here")
+    };
+    assert!(is_file_offered("dblock status --config fil"));
+    for begin in NO_FILE {
+        assert!(!is_file_offered(begin), "{begin}");
     }
 }
 
@@ -48,12 +92,27 @@ fn zsh_completes_keys() {
 #[test]
 fn fish_completes_keys() {
     let (store, home) = (store(), cleanup::directory());
-    for line in ["dblock status ni", "dblock run --key ni"] {
-        let script = format!("dblock completions fish | source; complete -C '{line}'");
+    std::fs::write(home.path().join("file-here"), "").expect("a file");
+    let offered = |line: &str| {
+        let script = format!("cd; dblock completions fish | source; complete -C '{line}'");
         let fish = store.shell(&format!("fish --no-config -c \"{script}\""));
         // It keeps files of its own there.
-        let output = fish.env("HOME", home.path()).run().code(0);
-        assert!(output.text().starts_with("nightly-report"), "{output:?}");
+        fish.env("HOME", home.path())
+            .run()
+            .code(0)
+            .text()
+            .to_owned()
+    };
+    for (line, word) in [
+        ("dblock status ni", "nightly-report"),
+        ("dblock run --key ni", "nightly-report"),
+        ("dblock history --failed de", "deploy-site"),
+        ("dblock status --config fil", "file-here"),
+    ] {
+        assert!(offered(line).starts_with(word), "{line}");
+    }
+    for line in NO_FILE {
+        assert!(!offered(line).contains("file-here"), "{line}");
     }
 }
 
