@@ -5,22 +5,123 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use super::values::DURATION_NAMES;
 use crate::durations::advice_on_months;
 
-/// Command names from other programs, and dblock's equivalents.
-const MEANT: &[(&[&str], &str)] = &[
-    (
-        &["unlock", "free", "kill", "steal"],
-        "'force-release KEY' takes a lock from its holder, 'unblock KEY' lifts a block",
-    ),
-    (
-        &["lock", "exec", "start", "with"],
-        "'run --key KEY -- COMMAND' runs a command while holding a lock",
-    ),
-    (
-        &["list", "ls", "ps", "show", "who", "locks", "info"],
-        "'status' shows locks and their holders",
-    ),
-    (&["log", "logs"], "'history' shows past runs"),
+/// What somebody wants who types a command of another program.
+struct Intent {
+    /// With spaces between them.
+    words: &'static str,
+    answer: &'static str,
+    /// The heading in docs/tasks.md that has more.
+    task: Option<&'static str>,
+}
+
+const INTENTS: &[Intent] = &[
+    Intent {
+        words: "unlock free steal force break",
+        answer: "'force-release KEY' takes a lock from its holder, 'unblock KEY' lifts a block",
+        task: None,
+    },
+    Intent {
+        words: "lock exec start with",
+        answer: "'run --key KEY -- COMMAND' runs a command while holding a lock",
+        task: None,
+    },
+    Intent {
+        words: "list ls ps show who locks info jobs describe inspect",
+        answer: "'status' shows locks and their holders",
+        task: None,
+    },
+    Intent {
+        words: "log logs output tail why errors failures",
+        answer: "'history' shows past runs, and 'status KEY' how the last one has ended",
+        task: Some("Why did it fail?"),
+    },
+    Intent {
+        words: "retry re-try retrie retries rerun re-run restart redo repeat replay requeue again \
+                trigger run-now runnow backfill",
+        answer: "'status KEY' shows how to run a failed job again",
+        task: Some("Run it again"),
+    },
+    Intent {
+        words: "stop kill cancel abort terminate interrupt halt revoke",
+        answer: "'force-release KEY' stops the job that holds a key",
+        task: Some("Stop a job"),
+    },
+    Intent {
+        words: "pause suspend disable hold freeze skip maintenance",
+        answer: "'block KEY' keeps a job from starting, until 'unblock KEY' or the end of --for",
+        task: Some("Pause a job"),
+    },
+    Intent {
+        words: "resume unpause enable unfreeze continue",
+        answer: "'unblock KEY' lets a blocked job start again",
+        task: Some("Pause a job"),
+    },
+    Intent {
+        words: "ack acknowledge dismiss clear reset close",
+        answer: "'resolve KEY' ends a problem that you have dealt with, and runs nothing",
+        task: Some("Say that you have dealt with it"),
+    },
+    Intent {
+        words: "silence mute snooze suppress ignore",
+        answer: "'resolve KEY' ends the alerts about a problem that you have dealt with, and \
+                 'block KEY --for D' pauses a job without paging anybody",
+        task: Some("Say that you have dealt with it"),
+    },
+    Intent {
+        words: "drain cordon uncordon reboot shutdown evacuate",
+        answer: "stop new starts on that host, and wait until it has no dblock process left",
+        task: Some("Reboot one host"),
+    },
+    Intent {
+        words: "next upcoming schedule schedules due timers",
+        answer: "'status --all' shows when each job is due next",
+        task: Some("What runs next?"),
+    },
+    Intent {
+        words: "wait queue",
+        answer: "'run --key KEY --wait -- COMMAND' waits for a busy key",
+        task: Some("Wait for a lock"),
+    },
+    Intent {
+        words: "move migrate export import",
+        answer: "'init' creates or upgrades the tables, but no command copies a store",
+        task: Some("Move to another database"),
+    },
+    Intent {
+        words: "remove rm delete forget",
+        answer: "remove the job from the crontab of every host; 'retire KEY' then stops expecting it",
+        task: None,
+    },
+    Intent {
+        words: "cron install convert",
+        answer: "'crontab --install' puts the jobs of your crontab under locks",
+        task: None,
+    },
 ];
+
+/// The commands that do no harm to somebody who has meant another one.
+const HARMLESS: &str = "status history metrics check doctor config show completions help";
+
+/// Returns the answer to a word that is no command.
+fn answer_to(word: &str) -> Option<String> {
+    let has_word = |intent: &&Intent| {
+        let mut words = intent.words.split(' ');
+        words.any(|known| known.eq_ignore_ascii_case(word))
+    };
+    let Intent { answer, task, .. } = INTENTS.iter().find(has_word)?;
+    Some(match task {
+        Some(task) => format!("{answer}; docs/tasks.md has more under \"{task}\""),
+        None => (*answer).to_owned(),
+    })
+}
+
+/// Returns whether a command that is spelt like a word may be suggested for it. One that changes
+/// something has to be a plain typo away: `retry` resembles `retire`, which does the opposite.
+pub(crate) fn may_be_suggested(command: &str, word: &str) -> bool {
+    let is_harmless = HARMLESS.split(' ').any(|name| name == command);
+    let typos = strsim::damerau_levenshtein(command, &word.to_lowercase());
+    is_harmless || typos <= 1 + command.len() / 8
+}
 
 /// Suggests a correction, if the user's intent can be guessed. `command` is
 /// the subcommand, if one was given.
@@ -40,11 +141,8 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         .iter()
         .any(|name| argument.contains(&format!("<{name}>")));
     let advice = match (error.kind(), command) {
-        (ErrorKind::InvalidSubcommand, _) => {
-            let word = text(ContextKind::InvalidSubcommand);
-            let (_, advice) = MEANT.iter().find(|(words, _)| words.contains(&word))?;
-            (*advice).to_owned()
-        }
+        (ErrorKind::InvalidSubcommand, "config") => "'config show' prints the settings".to_owned(),
+        (ErrorKind::InvalidSubcommand, _) => answer_to(text(ContextKind::InvalidSubcommand))?,
         (ErrorKind::ValueValidation, _)
             if argument.starts_with("--wait")
                 && !value.starts_with(|c: char| c.is_ascii_digit()) =>
@@ -67,4 +165,21 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         _ => return None,
     };
     Some(advice)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn each_word_has_one_answer_and_is_no_command() {
+        let dblock = crate::cli::command();
+        let mut seen = HashSet::new();
+        for word in INTENTS.iter().flat_map(|intent| intent.words.split(' ')) {
+            assert!(seen.insert(word), "{word}");
+            assert!(dblock.find_subcommand(word).is_none(), "{word}");
+        }
+    }
 }

@@ -32,6 +32,7 @@ mod stray_word;
 pub(crate) mod values;
 
 pub use advice::advice;
+pub(crate) use advice::may_be_suggested;
 pub(crate) use alert::AlertArgs;
 pub use command::command;
 pub(crate) use command::{Invocation, command_for};
@@ -49,7 +50,7 @@ pub use maintenance::{
 pub(crate) use maintenance::{BlockOptions, InitOptions, ResolveArgs, WithPattern};
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
 pub use run::LeftoversArg;
-pub(crate) use run::{RunOptions, TriggerArg};
+pub(crate) use run::{OPTIONS_OF_EVERY, RunOptions, TriggerArg, advice_on_missing_every};
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
 pub(crate) use stray_word::StrayWord;

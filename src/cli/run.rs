@@ -13,6 +13,20 @@ use super::{LockArgs, StoreArgs, StrayWord};
 use crate::durations::{duration, positive_duration};
 use crate::schedule::Every;
 
+/// The options that are accepted without `--every`, and then do nothing.
+pub(crate) const OPTIONS_OF_EVERY: [&str; 4] = ["tries", "grace", "prefer", "trigger"];
+
+/// Returns the advice for a command line without `--every` that has some of [`OPTIONS_OF_EVERY`].
+pub(crate) fn advice_on_missing_every(given: &[&str]) -> Option<String> {
+    let (last, others) = given.split_last()?;
+    Some(if others.is_empty() {
+        format!("--{last} does nothing without --every; add --every or remove --{last}")
+    } else {
+        let others = others.join(", --");
+        format!("--{others} and --{last} do nothing without --every; add --every or remove them")
+    })
+}
+
 // Each option names its heading. Otherwise it would take that of the last flattened struct.
 #[derive(Debug, Args)]
 pub(crate) struct RunOptions {
@@ -103,6 +117,9 @@ pub(crate) struct RunOptions {
     /// Whether `timeout` is only a default from the settings.
     #[arg(skip)]
     pub has_default_timeout: bool,
+    /// Those of [`OPTIONS_OF_EVERY`] that the command line has. The settings may have them for all keys.
+    #[arg(skip)]
+    pub own_options_of_every: Vec<&'static str>,
     /// Set by [`Self::check`].
     #[arg(skip)]
     pub stray_word: Option<StrayWord>,

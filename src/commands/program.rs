@@ -36,6 +36,13 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let sources = Sources::new(invocation.store().unwrap_or(&StoreArgs::default()));
     let has_own_timeout = matches!(&invocation, Invocation::Run(run) if run.timeout.is_some());
     let has_own_preference = matches!(&invocation, Invocation::Run(run) if run.prefer.is_some());
+    let own_options_of_every = match matches.subcommand() {
+        Some(("run", given)) => {
+            let options = cli::OPTIONS_OF_EVERY.into_iter();
+            options.filter(|name| given.contains_id(name)).collect()
+        }
+        _ => Vec::new(),
+    };
     if let Invocation::Run(_) | Invocation::Acquire(_) = invocation {
         // The first result names the file and the key, which decide what the defaults are.
         let with_defaults = |file| config::with_defaults(args, &matches, file, invocation.key());
@@ -50,6 +57,7 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     }
     if let Invocation::Run(run) = &mut invocation {
         run.has_default_timeout = !has_own_timeout;
+        run.own_options_of_every = own_options_of_every;
         if !has_own_preference {
             run.prefer = config::preferred_hosts().or(run.prefer.take());
         }

@@ -77,12 +77,21 @@ fn suggestion(error: &clap::Error) -> Option<String> {
         (ContextKind::SuggestedValue, "value"),
     ];
     let similar = kinds.into_iter().find_map(|(kind, noun)| {
-        Some(match error.get(kind)? {
-            ContextValue::Strings(names) if names.len() > 1 => {
-                format!("some similar {noun}s exist: '{}'", names.join("', '"))
-            }
-            name => format!("a similar {noun} exists: '{name}'"),
-        })
+        let mut names = match error.get(kind)? {
+            ContextValue::Strings(names) => names.clone(),
+            name => vec![name.to_string()],
+        };
+        if let Some(word) = error.get(ContextKind::InvalidSubcommand) {
+            names.retain(|name| cli::may_be_suggested(name, &word.to_string()));
+        }
+        match &names[..] {
+            [] => None,
+            [name] => Some(format!("a similar {noun} exists: '{name}'")),
+            _ => Some(format!(
+                "some similar {noun}s exist: '{}'",
+                names.join("', '")
+            )),
+        }
     });
     similar.or_else(|| match error.get(ContextKind::Suggested)? {
         // The tip about passing an option as a value would mislead: values are commands to run.

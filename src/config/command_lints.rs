@@ -31,6 +31,7 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
     advice.extend(key_or_pattern(invocation));
     advice.extend(unknown_zone(invocation));
     advice.extend(stray_word(invocation));
+    advice.extend(missing_every(invocation));
     advice.extend(durations(matches));
     advice
 }
@@ -59,6 +60,15 @@ fn key_or_pattern(invocation: &Invocation) -> Option<String> {
 fn stray_word(invocation: &Invocation) -> Option<String> {
     match invocation {
         Invocation::Run(args) => args.stray_word.as_ref()?.advice(),
+        _ => None,
+    }
+}
+
+fn missing_every(invocation: &Invocation) -> Option<String> {
+    match invocation {
+        Invocation::Run(args) if args.every.is_none() => {
+            cli::advice_on_missing_every(&args.own_options_of_every)
+        }
         _ => None,
     }
 }

@@ -215,6 +215,19 @@ fn likely_mistakes_are_answered_with_the_right_command() {
         ("lock k", "run --key KEY"),
         ("ls", "'status'"),
         ("logs", "'history'"),
+        ("retry k", "\"Run it again\""),
+        ("RERUN k", "\"Run it again\""),
+        ("stop k", "force-release KEY"),
+        ("kill k", "\"Stop a job\""),
+        ("pause k", "'block KEY'"),
+        ("resume k", "'unblock KEY'"),
+        ("ack k", "'resolve KEY'"),
+        ("silence k", "'resolve KEY'"),
+        ("drain web-1", "\"Reboot one host\""),
+        ("config list", "'config show'"),
+        ("stats", "'status'"),
+        ("retier k", "'retire'"),
+        ("forcerelease k", "'force-release'"),
         ("run -k k --wait echo hi", "--wait -- echo"),
         ("run k -- echo hi", "dblock run --key KEY -- COMMAND"),
         ("acquire k", "dblock acquire --key KEY"),
@@ -228,6 +241,46 @@ fn likely_mistakes_are_answered_with_the_right_command() {
     assert!(!printed.contains("put --"), "{printed}");
     let alone = configured().run().code(64).stdout("");
     alone.says(&["dblock run --key", "dblock status", "dblock force-release"]);
+}
+
+#[test]
+fn a_word_that_only_resembles_a_command_does_not_lead_to_a_change() {
+    for (word, command) in [
+        ("retry", "retire"),
+        ("retrying", "retire"),
+        ("retrieve", "retire"),
+        ("reload", "release"),
+        ("review", "renew"),
+        ("restore", "resolve"),
+        ("blocked", "block"),
+    ] {
+        let output = configured().args([word, "k"]).run().code(64);
+        let quoted = format!("'{command}");
+        let tip = output.stderr_text().replace(&format!("'{word}'"), "");
+        assert!(!tip.contains(&quoted), "{output:?}");
+    }
+}
+
+#[test]
+fn an_option_that_needs_every_gets_advice_but_cron_stays_silent() {
+    let store = crate::support::store::TestStore::embedded();
+    let advice = "nothing without --every";
+    for option in ["--tries=2", "--grace=1h", "--prefer=a", "--trigger=manual"] {
+        let run = || store.run("k").arg(option);
+        run().job("true").run().code(0).quiet();
+        run().arg("-v").job("true").run().code(0).says(&[advice]);
+    }
+    // Settings are meant for the jobs that have a schedule, and may bring one.
+    for (settings, option) in [("tries = 2", "--ttl=1m"), ("every = '1h'", "--tries=2")] {
+        let file = store.file("config.toml");
+        std::fs::write(&file, format!("[run]\n{settings}\n")).expect("a file");
+        let run = store
+            .run("k")
+            .args(["-v", option])
+            .env("DBLOCK_CONFIG", file);
+        let output = run.env("DBLOCK_PREFER", "").job("true").run().code(0);
+        assert!(!output.stderr_text().contains(advice), "{output:?}");
+    }
 }
 
 #[test]
