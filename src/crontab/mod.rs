@@ -39,7 +39,7 @@ pub(crate) use note::LineNote;
 pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL};
 pub(crate) use read::launch::Launch;
 pub(crate) use read::naming::without_checksum;
-pub(crate) use read::scheduled::{ExpectedJob, expected, undeclarable};
+pub(crate) use read::scheduled::{ExpectedJob, abandoned_keys, expected, undeclarable};
 pub(crate) use read::table::{NameLookup, Table};
 pub(crate) use write::convert::{convert, undo};
 pub(crate) use write::remedies::Placement;

@@ -90,6 +90,7 @@ pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     has_password: |url| url.contains(":pw@"),
     mode: Mode::Filter,
     long_ttl_lines: &[],
+    keep_output_lines: &[],
 };
 
 pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, LineNote> {

@@ -24,6 +24,8 @@ pub(crate) struct Conversion {
     pub reruns: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     pub long_ttl: Option<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub keep_output: Option<bool>,
     /// The preferred host, or an empty text for none.
     #[serde(skip_serializing_if = "is_default")]
     pub prefer: Option<String>,
@@ -107,5 +109,13 @@ mod tests {
             codec::encode(&codec::decode_row::<Conversion>(&rows[&1907])),
             r#"{"host":"a","at":0,"before":9,"after":10,"reruns":false,"prefer":"a","alert":false,"one_host":[4,1],"every_host":[2,3]}"#
         );
+    }
+
+    #[test]
+    fn the_answer_about_output_is_one_more_field() {
+        let stored = r#"{"host":"a","at":0,"before":7,"after":8,"reruns":false,"keep_output":true,"one_host":[1],"every_host":[]}"#;
+        let answers = codec::decode::<Conversion>(stored);
+        assert_eq!(answers.keep_output, Some(true));
+        assert_eq!(codec::encode(&answers), stored);
     }
 }

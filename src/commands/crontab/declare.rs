@@ -147,3 +147,16 @@ pub(super) fn gone(stored: &StoredJobs<'_>, open_doubts: &[KeyDoubt]) -> Vec<Str
     let gone = stored.gone().into_iter().filter(|job| !is_twin(job));
     gone.map(describe).collect()
 }
+
+/// Adds a remark about each key that has lost its last entry, unless one from [`gone`] names it. That
+/// knows only of the keys which this crontab has declared, and a run makes the store expect a job too.
+pub(super) fn add_abandoned(remarks: &mut Vec<String>, keys: &[Key]) {
+    for key in keys {
+        let retire = on_key("retire", key);
+        if !remarks.iter().any(|remark| remark.ends_with(&retire)) {
+            remarks.push(format!(
+                "no entry of this crontab starts \"{key}\" any more; once no host runs it under that key: {retire}"
+            ));
+        }
+    }
+}

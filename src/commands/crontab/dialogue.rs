@@ -178,6 +178,20 @@ impl Dialogue {
         self.choose(&question, [("yes", true), ("no", false)])
     }
 
+    /// Returns whether the store shall keep the output of jobs that fail.
+    pub(super) fn wants_to_keep_output(self) -> Result<bool, Error> {
+        self.blank_line();
+        self.say(
+            "with --keep-output, 'dblock status' shows why a job has failed: the store keeps the last \
+             4 KiB of its output. Everyone who can read the store's history or gets the alerts can \
+             then read that output, with any secret in it",
+        );
+        self.choose(
+            "Keep the output of failed jobs?",
+            [("yes", true), ("no", false)],
+        )
+    }
+
     /// Returns whether the crontab shall get a line for `dblock alert`.
     pub(super) fn wants_alerts(self, can_send_mail: bool) -> Result<bool, Error> {
         self.blank_line();

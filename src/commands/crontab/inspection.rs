@@ -17,11 +17,11 @@ use crate::crontab::{
     CronHost as _, ExpectedJob, KeyDoubt, LONG_TTL, Launch, StoreSetting, StoredJob, StoredJobs,
 };
 use crate::job::child;
-use crate::lock::{Grant, Key, Query, Ttl};
+use crate::lock::{Grant, Key, Owner, Query, Token, Ttl};
 use crate::output::Console;
 use crate::records::Conversion;
 use crate::schedule::Declarer;
-use crate::store::{self, Requirement, retry};
+use crate::store::{self, Feature, Requirement, Store, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
 
@@ -51,6 +51,8 @@ pub(super) struct Inspection {
     pub remarks: BTreeSet<String>,
     /// The indices of the jobs for which a long TTL makes sense, as far as their stores and settings go.
     pub may_get_long_ttl: BTreeSet<usize>,
+    /// The same for `--keep-output`.
+    pub may_keep_output: BTreeSet<usize>,
     /// Whether the settings name a preferred host.
     pub has_preference: bool,
     /// What has been answered for this crontab, by host.
@@ -67,6 +69,8 @@ struct Findings {
     old_hosts: Vec<String>,
     /// The keys that have no TTL in the settings, if the store is a server that allows a long one.
     open_to_long_ttl: BTreeSet<String>,
+    /// The keys whose settings say nothing about `keep-output`, if the store can keep any.
+    open_to_kept_output: BTreeSet<String>,
     has_preference: bool,
     /// The oldest first. A quorum has several copies of each.
     conversions: Vec<Conversion>,
@@ -97,6 +101,9 @@ impl Stores<'_> {
                 let job = &jobs[index];
                 if findings.open_to_long_ttl.contains(job.key.as_str()) {
                     inspection.may_get_long_ttl.insert(index);
+                }
+                if findings.open_to_kept_output.contains(job.key.as_str()) {
+                    inspection.may_keep_output.insert(index);
                 }
                 if let Some(key_doubt) = stored.key_doubt(job) {
                     mentioned.extend((!job.is_named).then(|| key_doubt.clone()));
@@ -236,13 +243,25 @@ fn examine(
     };
     let mut store = settings.endpoint.open(trial::limits(settings));
     retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
+    let has_history =
+        settings.history && !settings.endpoint.offers().lacks.contains(&Feature::History);
     let (store, is_lock_file) = (settings.endpoint.identity(), settings.is_lock_file());
     let long_ttl = [("--ttl", Requirement::Ttl(Ttl::new(LONG_TTL)?))];
     let allows_long_ttl = !is_lock_file && store::refusal(&*settings.endpoint, &long_ttl).is_none();
 
+    // Not with the store of the trial, which writes no history.
+    let keeps_output = match keys.first() {
+        Some(key) if has_history => session.ask(|store| Ok(takes_output(store, key)))?,
+        _ => false,
+    };
+
     let file = session.sources.file()?;
     let (mut open_to_long_ttl, mut has_preference) = (BTreeSet::new(), false);
+    let mut open_to_kept_output = BTreeSet::new();
     for key in keys {
+        if keeps_output && !config::has_default(file, key, "keep-output")? {
+            open_to_kept_output.insert(key.to_string());
+        }
         if allows_long_ttl && !config::has_default(file, key, "ttl")? {
             open_to_long_ttl.insert(key.to_string());
         }
@@ -259,9 +278,24 @@ fn examine(
         known: declare::stored_jobs(session, declarer)?,
         old_hosts: old_hosts(session)?,
         open_to_long_ttl,
+        open_to_kept_output,
         has_preference,
         conversions,
     })
+}
+
+/// Returns whether a job could save its output. The tables of an earlier version lack the column, and an
+/// account may lack the privilege. It changes nothing, because no run has this owner id.
+fn takes_output(store: &mut dyn Store, key: &Key) -> bool {
+    let of_no_run = Grant {
+        key: key.clone(),
+        slot: 0,
+        owner: Owner::generate(),
+        token: Token(1),
+    };
+    // Without a table for the history, a store drops the output and reports no error.
+    let has_table = store.known_keys(None, 1).is_ok();
+    has_table && store.keep_output(&of_no_run, "").is_ok()
 }
 
 /// A store's advice about a password names a variable. Whoever exports that has not helped cron.

@@ -191,8 +191,10 @@ impl Installer<'_> {
             options.mode = Mode::Install { reruns };
         }
         let long_ttl_lines = &self.long_ttl_lines(&settled, &new_lines, &mut replies)?;
+        let keep_output_lines = &self.keep_output_lines(&settled, &new_lines, &mut replies)?;
         let options = ConvertOptions {
             long_ttl_lines,
+            keep_output_lines,
             ..options
         };
         let draft = self.draft(&answers, &options)?;
@@ -213,6 +215,8 @@ impl Installer<'_> {
         self.warn_of_mistakes(&draft)?;
         let text = converted.with(&additions);
         let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
+        let abandoned = crontab::abandoned_keys(&self.table, &converted);
+        declare::add_abandoned(&mut remarks, &abandoned);
         let undeclarable = crontab::undeclarable(&self.read(&text)?);
         remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
         Ok(Plan {
@@ -263,37 +267,67 @@ impl Installer<'_> {
         Ok(())
     }
 
-    /// Returns the lines of the draft that get a long TTL. `new_lines` are numbered as in the old crontab.
+    /// Returns the lines of the draft that get a long TTL.
     fn long_ttl_lines(
         &self,
         Candidate { draft, inspection }: &Candidate,
         new_lines: &[usize],
         replies: &mut Replies<'_>,
     ) -> Result<Vec<usize>, Error> {
-        let qualifies = |job: &&ExpectedJob<'_>| {
+        let lines = self.lines_for_offer(draft, new_lines, |index, job| {
             let is_rare =
                 matches!(&job.every, Every::Calendar(calendar) if calendar.gaps().0 >= HOUR);
-            let is_new = job
-                .lines
-                .iter()
-                .all(|line| new_lines.contains(&draft.original_line(*line)));
-            is_new && is_rare && !job.has_ttl
-        };
-        if !self.dialogue.asks {
-            return Ok(Vec::new());
-        }
-        let lines = self.with_jobs(&draft.text, |jobs| {
-            let jobs = inspection
-                .may_get_long_ttl
-                .iter()
-                .map(|index| &jobs[*index]);
-            Ok(Vec::from_iter(
-                jobs.filter(qualifies).flat_map(|job| job.lines.clone()),
-            ))
+            inspection.may_get_long_ttl.contains(&index) && is_rare && !job.has_ttl
         })?;
         let is_wanted = !lines.is_empty()
             && replies.get(|it| &mut it.long_ttl, || self.dialogue.wants_long_ttl())?;
         Ok(if is_wanted { lines } else { Vec::new() })
+    }
+
+    /// Returns the lines of the draft that get `--keep-output`.
+    fn keep_output_lines(
+        &self,
+        Candidate { draft, inspection }: &Candidate,
+        new_lines: &[usize],
+        replies: &mut Replies<'_>,
+    ) -> Result<Vec<usize>, Error> {
+        let lines = self.lines_for_offer(draft, new_lines, |index, job| {
+            // The status of a job that only starts others says nothing about them.
+            inspection.may_keep_output.contains(&index) && !job.keeps_output && !job.is_dispatcher
+        })?;
+        let is_wanted = match replies.adopted {
+            // Version 0.2.3 did not ask, and this host is to get the same crontab.
+            Some(adopted) => adopted.keep_output == Some(true),
+            None if lines.is_empty() => false,
+            None => {
+                let ask = || self.dialogue.wants_to_keep_output();
+                replies.get(|it| &mut it.keep_output, ask)?
+            }
+        };
+        Ok(if is_wanted { lines } else { Vec::new() })
+    }
+
+    /// Returns the lines of the draft for which a person is offered an option: those of the new jobs that
+    /// it `suits`, given their indices. `new_lines` are numbered as in the old crontab.
+    fn lines_for_offer(
+        &self,
+        draft: &Draft,
+        new_lines: &[usize],
+        suits: impl Fn(usize, &ExpectedJob<'_>) -> bool,
+    ) -> Result<Vec<usize>, Error> {
+        if !self.dialogue.asks {
+            return Ok(Vec::new());
+        }
+        let is_new = |line: &usize| new_lines.contains(&draft.original_line(*line));
+        self.with_jobs(&draft.text, |jobs| {
+            let mut lines = Vec::new();
+            for (index, job) in jobs.iter().enumerate() {
+                if job.lines.iter().all(is_new) && suits(index, job) {
+                    lines.extend(&job.lines);
+                }
+            }
+            Ok(lines)
+        })
     }
 
     /// Returns the earlier conversion on this host, or else the latest one that has a job in common with it.

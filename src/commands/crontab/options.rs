@@ -33,5 +33,6 @@ pub(super) fn options<'a>(
         has_password: masking::has_password,
         mode,
         long_ttl_lines: &[],
+        keep_output_lines: &[],
     })
 }

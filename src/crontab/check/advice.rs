@@ -1,15 +1,17 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
-//! that nobody gets, a preference without effect.
+//! that nobody gets, a preference, a time zone or an option without effect.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
 
 use std::net::IpAddr;
 
+use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::locked::{Locked, runs_job};
+use crate::crontab::read::scheduled::scheduled;
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
 use crate::crontab::write::exit_status::{Cause, Obstacle, WrongStatus, wrong_status};
@@ -34,7 +36,10 @@ impl Advice {
 
 /// Returns the advice, in the order of its lines.
 pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
-    let notes = unheard_alerts(table).chain(useless_preferences(table));
+    let notes = unheard_alerts(table)
+        .chain(useless_preferences(table))
+        .chain(ignored_zones(table))
+        .chain(options_without_every(table));
     let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
     for job in &table.jobs {
         if let Some(locked) = Locked::of(job)
@@ -134,6 +139,44 @@ fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
         };
         Some(job.note(format!(
             "these alerts reach nobody, because {why}; {remedy}, or send them with --command"
+        )))
+    })
+}
+
+fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
+    let mut notes = Vec::new();
+    let jobs = scheduled(table).unwrap_or_default();
+    for lines in &jobs {
+        for line in lines {
+            if let Some(every) = line.every_without_ignored_zone(lines) {
+                notes.push(line.job.note(format!(
+                    "BusyBox's crond ignores CRON_TZ, so on a host in another zone this --every \
+                     loses runs; write --every '{every}'"
+                )));
+            }
+        }
+    }
+    // Otherwise each entry is right, but may not start when its author thinks. Once is enough for that.
+    let mut lines = jobs.iter().flatten();
+    if notes.is_empty()
+        && let Some(line) = lines.find(|line| line.job.ignored_cron_tz().is_some())
+    {
+        notes.push(line.job.note(
+            "BusyBox's crond ignores CRON_TZ, and starts the entries by the host's time zone; \
+             write their times in that zone, and remove CRON_TZ",
+        ));
+    }
+    notes
+}
+
+fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let locked = Locked::of(job).filter(|locked| locked.option("every").is_none())?;
+        let mut given = OPTIONS_OF_EVERY.to_vec();
+        given.retain(|name| locked.option(name).is_some());
+        let advice = advice_on_missing_every(&given)?;
+        Some(job.note(format!(
+            "{advice}, unless the settings have 'every' for this key"
         )))
     })
 }

@@ -46,6 +46,18 @@ impl JobLine<'_> {
         self.variables.get(name).filter(|value| !value.is_empty())
     }
 
+    /// Returns the time zone in a variable. BusyBox's crond neither obeys one nor passes it on.
+    pub(in crate::crontab) fn zone(&self, variable: &str) -> Option<&str> {
+        self.variable(variable)
+            .filter(|_| self.format != Format::Busybox)
+    }
+
+    /// Returns the value of `CRON_TZ`, if that has no effect.
+    pub(in crate::crontab) fn ignored_cron_tz(&self) -> Option<&str> {
+        self.variable("CRON_TZ")
+            .filter(|_| self.zone("CRON_TZ").is_none())
+    }
+
     pub(in crate::crontab) fn is_skipped(&self) -> bool {
         self.directive == Some(SKIP)
     }

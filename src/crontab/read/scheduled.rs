@@ -1,6 +1,6 @@
 //! The jobs of a crontab that run with `--every`, each with all of its lines.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use super::command::random_delay;
@@ -72,6 +72,16 @@ impl ScheduledLine<'_> {
         }
         Some(right)
     }
+
+    /// Returns its `--every` without the zone, if that repeats a `CRON_TZ` which its cron ignores.
+    /// Earlier conversions wrote that.
+    pub(in crate::crontab) fn every_without_ignored_zone(&self, lines: &[Self]) -> Option<String> {
+        let zone = format!("CRON_TZ={} ", self.job.ignored_cron_tz()?);
+        let fields = self.locked.value("every")?.strip_prefix(&zone)?;
+        // A line that asks more often than its job is due can serve any zone.
+        let starts = times::every(self.job, lines.iter().map(|line| &line.times));
+        times::fits(&starts, fields, None).then(|| fields.to_owned())
+    }
 }
 
 /// A job that the store is to expect.
@@ -84,6 +94,9 @@ pub(crate) struct ExpectedJob<'a> {
     pub cron_tz: Option<String>,
     pub tz: Option<String>,
     pub has_ttl: bool,
+    pub keeps_output: bool,
+    /// Whether it leaves the processes that it starts running.
+    pub is_dispatcher: bool,
     /// Its lines. There is at least one.
     pub lines: Vec<usize>,
     /// Whether a conversion has written it, so that a comment can give it another key.
@@ -101,6 +114,22 @@ pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>,
         .iter()
         .filter_map(|lines| expected_job(lines, &named))
         .collect())
+}
+
+/// Returns the keys of the scheduled jobs in one crontab that cron no longer starts under another.
+pub(crate) fn abandoned_keys(old: &Table<'_>, new: &Table<'_>) -> Vec<Key> {
+    let key_of = |job: &JobLine<'_>| {
+        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some())?;
+        let key = locked
+            .value("key")
+            .filter(|key| !key.contains(['$', '`']))?;
+        Key::new(key).ok()
+    };
+    let is_ever_started =
+        |job: &&JobLine<'_>| job.fields == "@reboot" || !matches!(times_of(job), Ok(None));
+    let before = BTreeSet::from_iter(old.jobs.iter().filter_map(key_of));
+    let after = BTreeSet::from_iter(new.jobs.iter().filter(is_ever_started).filter_map(key_of));
+    before.difference(&after).cloned().collect()
 }
 
 /// Returns a note on each line with a scheduled job that [`expected`] leaves out: one whose key or schedule
@@ -137,9 +166,11 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         every: cli::every(&every).ok()?,
         grace: length_of("grace"),
         wait: length_of("wait"),
-        tz: job.variable("TZ").map(str::to_owned),
-        cron_tz: job.variable("CRON_TZ").map(str::to_owned),
+        tz: job.zone("TZ").map(str::to_owned),
+        cron_tz: job.zone("CRON_TZ").map(str::to_owned),
         has_ttl: locked.option("ttl").is_some(),
+        keeps_output: locked.option("keep-output").is_some(),
+        is_dispatcher: locked.value("leftovers") == Some("leave"),
         lines: lines.iter().map(|line| line.job.line).collect(),
         is_converted: locked.is_converted(job, named),
         is_named: lines.iter().any(|line| named_key(line.job).is_some()),
@@ -151,7 +182,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
 fn with_cron_zone(every: &str, job: &JobLine<'_>) -> String {
     let has_fields = every.contains(['*', '@']);
     let has_zone = every.contains('=');
-    match job.variable("CRON_TZ") {
+    match job.zone("CRON_TZ") {
         Some(zone) if has_fields && !has_zone => format!("CRON_TZ={zone} {every}"),
         _ => every.to_owned(),
     }

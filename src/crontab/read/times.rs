@@ -72,9 +72,7 @@ pub(in crate::crontab) fn every<'a>(
             all.push(&times.fields);
         }
     }
-    let zone = job
-        .variable("CRON_TZ")
-        .map(|name| format!("CRON_TZ={name} "));
+    let zone = job.zone("CRON_TZ").map(|name| format!("CRON_TZ={name} "));
     zone.unwrap_or_default() + &all.join("; ")
 }
 

@@ -310,16 +310,49 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         DBLOCK_PREFER=web-1,2001:db8::1\n0 2 * * * RUN x           => it is an address
         DBLOCK_PREFER=a;b\n0 2 * * * RUN x                         => it is no host name
         DBLOCK_PREFER=$(hostname)\n0 2 * * * RUN x                 => cron does not expand it
-        0 2 * * * dblock run -k k --prefer 'web-*' x               => web-* in --prefer
+        0 2 * * * dblock run -k k --every 1d --prefer 'web-*' x    => web-* in --prefer
         0 2 * * * RUN x\nDBLOCK_PREFER=web-1                       => move it above the jobs
         0 2 * * * RUN x\nDBLOCK_PREFER=a\n*/5 * * * * dblock alert => move it above the jobs
         DBLOCK_PREFER=web-1, WEB_2.example.\n0 2 * * * RUN x       =>
         DBLOCK_PREFER=web-1\n0 2 * * * RUN x\nDBLOCK_PREFER=       =>
         DBLOCK_PREFER=web-1\n0 2 * * * /opt/steps.sh               =>
-        0 2 * * * dblock run -k k --prefer "$FIRST" x              =>
+        0 2 * * * dblock run -k k --every 1d --prefer "$FIRST" x   =>
         * * * * * dblock run -k k --leftovers leave -- sh -c 'x &' =>"#;
     for (text, words) in cases(table) {
         let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
+    }
+}
+
+#[test]
+fn a_zone_that_busybox_ignores_is_pointed_out_and_is_no_mistake() {
+    let table = "
+        0 2 * * * dblock run --every 'CRON_TZ=Asia/Tokyo 0 2 * * *' -k k x => write --every '0 2 * * *'
+        0 2 * * * dblock run --every '0 2 * * *' -k k x                    => remove CRON_TZ
+        0 * * * * dblock run --every 'CRON_TZ=Asia/Tokyo 0 2 * * *' --grace 1d -k k x => remove CRON_TZ";
+    for (entry, words) in cases(table) {
+        let text = format!("CRON_TZ=Asia/Tokyo\n{entry}");
+        let table = Table::read(&text, Some(Format::Busybox), &FakeHost).expect(&text);
+        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_eq!(advice_for(&text), [], "{text}");
+    }
+}
+
+#[test]
+fn an_option_that_needs_every_is_pointed_out_and_is_no_mistake() {
+    let table = "
+        0 2 * * * dblock run -k k --tries 2 x                   => --tries does nothing without --every
+        0 2 * * * dblock run -k k --trigger manual --grace 1h x => --grace and --trigger do nothing
+        0 2 * * * dblock run -k k --every 1d --prefer web-1 x   =>
+        0 2 * * * dblock run -k k -- x --tries 2                =>";
+    for (text, words) in cases(table) {
+        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
     }
 }

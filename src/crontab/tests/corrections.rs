@@ -163,3 +163,20 @@ fn doubtful_line_is_converted_with_a_warning() {
         assert_one_note(&edit.notes, words, &text);
     }
 }
+
+#[test]
+fn under_busybox_every_has_no_zone_and_the_key_stays() {
+    let text = "CRON_TZ=Asia/Tokyo\n0 2 * * * job\n";
+    let [for_cronie, for_busybox] = [Format::User, Format::Busybox]
+        .map(|format| converted(text, Some(format)).expect(text).text);
+    assert!(for_cronie.contains("'CRON_TZ=Asia/Tokyo 0 2 * * *'"));
+    assert_eq!(for_busybox, for_cronie.replace("'CRON_TZ=Asia/Tokyo ", "'"));
+    let again = converted(&for_cronie, Some(Format::Busybox)).expect(text);
+    assert_eq!(again.text, for_busybox);
+
+    let table = Table::read(&for_busybox, Some(Format::Busybox), &FakeHost).expect(text);
+    let declared = expected(&table).expect(text).remove(0);
+    assert!(
+        matches!(declared.every, crate::schedule::Every::Calendar(times) if !times.has_named_zone())
+    );
+}

@@ -238,7 +238,8 @@ fn align_line(
     let is_converted = locked.is_converted(job, named);
     let mut wanted = BTreeMap::new();
     let mut summary = "took its options from its comment".to_owned();
-    if let Some(every) = line.corrected_every(lines_of_job) {
+    let corrected = line.corrected_every(lines_of_job);
+    if let Some(every) = corrected.or_else(|| line.every_without_ignored_zone(lines_of_job)) {
         summary = format!("--every is now '{every}'");
         wanted.insert("every", format!("--every {}", quoted(&every)));
     }

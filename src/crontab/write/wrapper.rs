@@ -29,6 +29,8 @@ pub(crate) struct ConvertOptions<'a> {
     pub mode: Mode,
     /// The lines whose jobs get [`LONG_TTL`].
     pub long_ttl_lines: &'a [usize],
+    /// The lines whose jobs get `--keep-output`.
+    pub keep_output_lines: &'a [usize],
 }
 
 /// A job survives an outage of a third of its TTL, and a database restarts within a minute or so.
@@ -148,6 +150,9 @@ impl<'a> Wrapper<'a> {
         }
         if self.options.long_ttl_lines.contains(&job.line) {
             start += &format!(" --ttl {}m", LONG_TTL.as_secs() / 60);
+        }
+        if self.options.keep_output_lines.contains(&job.line) {
+            start += " --keep-output";
         }
         if let Some(launch) = self.launch(&store)
             && withheld_password(&launch, self.host).is_some()

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use super::install::{Host, INSTALL, PREFER, answer};
+use super::install::{Host, INSTALL, OUTPUT, PREFER, answer};
 use super::{NIGHTLY, crontab};
 use crate::support::fleet::Fleet;
 
@@ -102,7 +102,7 @@ fn install_shows_the_entry_to_write_instead_and_converts_as_before() {
 fn install_adds_no_alert_below_an_empty_mailto() {
     let host = Host::new(&format!("MAILTO=\"\"\n{NIGHTLY}/opt/report.sh\n"));
     let mut terminal = host.type_in("dblock crontab --install");
-    for question in ["[ONE/every] ", "[NO/yes] ", PREFER] {
+    for question in ["[ONE/every] ", "[NO/yes] ", OUTPUT, PREFER] {
         terminal.expect(question);
         terminal.line("");
     }

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 
-use super::install::{ALERT, Host, INSTALL, PREFER, answer};
+use super::install::{ALERT, Host, INSTALL, OUTPUT, PREFER, answer};
 use crate::support::PASSWORD;
 use crate::support::dblock::PROGRAM;
 use crate::support::pty::Terminal;
@@ -49,6 +49,7 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
         ("[EVERY/one] ", ""),
         (RERUN, ""),
         (TTL, ""),
+        (OUTPUT, ""),
         (PREFER, ""),
         (ALERT, ""),
         (INSTALL, ""),
@@ -58,11 +59,11 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
     let lines = Vec::from_iter(converted.lines());
     assert_eq!(lines[0], "DBLOCK_PREFER=web-1");
     assert!(
-        lines[1].contains("--tries 1 --ttl 5m -- /opt/dump.sh"),
+        lines[1].contains("--tries 1 --ttl 5m --keep-output -- /opt/dump.sh"),
         "{converted}"
     );
     assert!(
-        lines[2].contains("--tries 1 -- /opt/sync.sh"),
+        lines[2].contains("--tries 1 --keep-output -- /opt/sync.sh"),
         "{converted}"
     );
     assert_eq!(lines[3], format!("*/5 * * * * {PROGRAM} alert"));
@@ -91,7 +92,7 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
         (ALERT, ""),
         (INSTALL, "no"),
     ];
-    assert_eq!(answer(declining, &[&first[..6], &last].concat()), 64);
+    assert_eq!(answer(declining, &[&first[..7], &last].concat()), 64);
 }
 
 #[test]
@@ -102,6 +103,7 @@ fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them(
         [
             (ONE, ""),
             (RERUN, ""),
+            (OUTPUT, ""),
             (PREFER, ""),
             (ALERT, ""),
             (INSTALL, last),
@@ -129,7 +131,7 @@ fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them(
 fn the_dialogue_proposes_nothing_that_the_settings_or_the_crontab_have() {
     let host = on_server(
         "0 2 * * * /opt/dump.sh\n*/5 * * * * dblock alert\n",
-        "[run]\nttl = '1m'\nprefer = 'web-2'",
+        "[run]\nttl = '1m'\nprefer = 'web-2'\nkeep-output = false",
     );
     assert_eq!(
         answer(
@@ -139,6 +141,35 @@ fn the_dialogue_proposes_nothing_that_the_settings_or_the_crontab_have() {
         0
     );
     assert_eq!(host.read("installed").lines().count(), 2);
+}
+
+#[test]
+fn output_is_offered_only_if_the_store_can_keep_it() {
+    let crontab = "*/5 * * * * /opt/sync.sh\n";
+    let without_history = on_server(crontab, "history = false");
+    let [without_column, without_table] = [
+        "ALTER TABLE dblock_history DROP COLUMN output",
+        "DROP TABLE dblock_history",
+    ]
+    .map(|change| {
+        let host = on_server(crontab, "");
+        host.store.query(change);
+        host
+    });
+    for host in [without_history, without_column, without_table] {
+        let answers = [
+            (ONE, ""),
+            (RERUN, ""),
+            (PREFER, ""),
+            (ALERT, ""),
+            (INSTALL, ""),
+        ];
+        assert_eq!(
+            answer(host.type_in("dblock crontab --install"), &answers),
+            0
+        );
+        assert!(!host.read("installed").contains("--keep-output"));
+    }
 }
 
 #[test]
@@ -153,7 +184,7 @@ fn without_questions_the_risks_are_named_and_only_what_is_new_is_shown() {
     ]);
     let converted = host.read("installed");
     assert!(
-        !["PREFER", "--ttl", "alert", "at-most-once"]
+        !["PREFER", "--ttl", "--keep-output", "alert", "at-most-once"]
             .iter()
             .any(|word| converted.contains(word)),
         "{converted}"
@@ -185,10 +216,31 @@ fn a_key_that_loses_its_last_line_is_named_for_retirement() {
         let host = Host::new("0 2 * * * /opt/report.sh\n");
         host.install("--yes").code(0);
         host.write("installed", &edit(&host.read("installed")), 0o600);
-        host.install("--yes")
-            .code(0)
-            .says(&["dblock retire report-5a19"]);
+        let output = host.install("--yes").code(0);
+        let advice = output.stderr_text().matches("dblock retire report-5a19");
+        assert_eq!(advice.count(), 1, "{output:?}");
     }
+}
+
+#[test]
+fn a_key_that_was_never_declared_is_named_for_retirement_too() {
+    for (comment, fields) in [
+        ("# dblock: skip\n", "0 2 * * *"),
+        ("# dblock: --key other\n", "0 2 * * *"),
+        ("", "0 0 31 2 *"),
+    ] {
+        let run = format!("{PROGRAM} run --every '0 2 * * *' --key report-5a19 -- /opt/report.sh");
+        let host = Host::new(&format!("{comment}{fields} {run}\n"));
+        let output = host.install("--yes").code(0);
+        output.says(&["dblock retire report-5a19"]);
+    }
+
+    let kept = format!("{PROGRAM} run --every '0 2 * * *' --key report-5a19 -- /opt/report.sh");
+    let host = Host::new(&format!(
+        "0 2 * * * {kept}\n# dblock: skip\n0 3 * * * {kept}\n"
+    ));
+    let output = host.install("--yes").code(0);
+    assert!(!output.stderr_text().contains("retire"), "{output:?}");
 }
 
 #[test]

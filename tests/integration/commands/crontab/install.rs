@@ -16,14 +16,16 @@ const REPORT: &str = "0 2 * * * /opt/report.sh\n";
 const LOGS: &str = "0 3 * * * logrotate /etc/app.conf\n";
 
 /// Parts of the questions whose answer is yes or no.
+pub(super) const OUTPUT: &str = "Keep the output of failed jobs? [YES/no] ";
 pub(super) const PREFER: &str = "Prefer ";
 pub(super) const ALERT: &str = "Add that line? [YES/no] ";
 pub(super) const INSTALL: &str = "Install the new crontab? [YES/no] ";
 
 /// The answers of a user who takes each proposal for [`REPORT`], and then declines to install it.
-const REFUSAL: [(&str, &str); 5] = [
+const REFUSAL: [(&str, &str); 6] = [
     ("[ONE/every] ", ""),
     ("[NO/yes] ", ""),
+    (OUTPUT, ""),
     (PREFER, ""),
     (ALERT, ""),
     (INSTALL, "no"),
@@ -236,6 +238,7 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
         ("[EVERY/one] ", "ONE"),
         ("[ONE/every] ", ""),
         ("[NO/yes] ", "y"),
+        (OUTPUT, "no"),
         (PREFER, "no"),
         (ALERT, "no"),
         (INSTALL, ""),
@@ -249,9 +252,39 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
     assert!(installed.starts_with(&start), "{installed}");
     assert_eq!(installed.matches(" run --every ").count(), 2, "{installed}");
     assert!(!installed.contains("--tries"), "{installed}");
+    assert!(!installed.contains("--keep-output"), "{installed}");
 
     assert_eq!(answer(host.type_in("dblock crontab --install"), &[]), 0);
     assert_eq!(host.read("installed"), installed);
+}
+
+#[test]
+fn with_each_proposal_taken_status_shows_why_a_job_has_failed() {
+    let crontab = "* * * * * ./report.sh\n";
+    let host = Host::new(crontab);
+    host.write(
+        "report.sh",
+        "#!/bin/sh\necho no warehouse >&2; exit 3\n",
+        0o755,
+    );
+    let mut terminal = host.type_in("dblock crontab --install");
+    for question in ["[ONE/every] ", "[NO/yes] "] {
+        terminal.expect(question);
+        terminal.line("");
+    }
+    terminal.expect("secret");
+    let rest = [(OUTPUT, ""), (PREFER, "no"), (ALERT, "no"), (INSTALL, "")];
+    assert_eq!(answer(terminal, &rest), 0);
+    let entry = host.read("installed");
+    host.shell(&entry["* * * * * ".len()..]).run().code(3);
+    let key = host.declared_keys().remove(0);
+    let status = host.store.dblock().args(["status", &key]).run();
+    assert!(status.text().contains("no warehouse"), "{status:?}");
+
+    host.install("--undo --yes").code(0);
+    assert_eq!(host.read("installed"), crontab);
+    host.install("--yes").code(0);
+    assert_eq!(host.read("installed"), entry.replace(" --keep-output", ""));
 }
 
 #[test]
@@ -302,7 +335,13 @@ fn edit_during_the_questions_is_not_overwritten() {
     assert_eq!(
         answer(
             terminal,
-            &[("[NO/yes] ", ""), (PREFER, ""), (ALERT, ""), (INSTALL, "")]
+            &[
+                ("[NO/yes] ", ""),
+                (OUTPUT, ""),
+                (PREFER, ""),
+                (ALERT, ""),
+                (INSTALL, "")
+            ]
         ),
         78
     );
