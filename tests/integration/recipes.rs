@@ -249,6 +249,11 @@ fn a_systemd_timer() {
     let [service, timer] = recipe("A systemd timer")[..] else {
         panic!("two units are expected");
     };
+    let packaged = [
+        include_str!("../../packaging/examples/report.service"),
+        include_str!("../../packaging/examples/report.timer"),
+    ];
+    assert_eq!([service, timer], packaged.map(str::trim_end));
     let start = service
         .lines()
         .find_map(|line| line.strip_prefix("ExecStart=/usr/bin/"));
@@ -271,6 +276,77 @@ fn a_systemd_timer() {
     let call = host.call(verify).env("SYSTEMD_UNIT_PATH", "");
     let verified = call.cwd(&folder).run().code(0);
     assert_eq!(verified.stderr_text(), "");
+}
+
+#[test]
+fn the_times_for_systemd_timers_exist_all_year() {
+    let timer = recipe("A systemd timer")[1];
+    let nightly = timer
+        .lines()
+        .find_map(|line| line.strip_prefix("OnCalendar="));
+    let time: jiff::civil::Time = nightly.expect("a time").parse().expect("a time of day");
+    let zones = [
+        "Europe/Berlin",
+        "Europe/Helsinki",
+        "America/New_York",
+        "Australia/Sydney",
+    ];
+    for zone in zones.map(|name| jiff::tz::TimeZone::get(name).expect("a zone")) {
+        let days = jiff::civil::date(2027, 1, 1).series(jiff::Span::new().days(1));
+        for day in days.take(365) {
+            let moment = zone.to_ambiguous_timestamp(day.to_datetime(time));
+            assert!(!moment.is_ambiguous(), "{moment:?}");
+        }
+    }
+    let frequent = "--every '*:0/15 UTC'";
+    assert!(PAGE.contains(frequent));
+    let run = format!("dblock run {frequent} --key sync --trigger manual -- true");
+    Host::new(&[]).call(&run).run().code(0);
+}
+
+#[test]
+fn a_job_that_is_tried_again_after_a_pause() {
+    let [entry, script] = recipe("Retry after a pause")[..] else {
+        panic!("an entry and a script are expected");
+    };
+    // The entry is hours late here, which dblock would report.
+    let entry = cron_command(entry)
+        .replace("/opt/", "")
+        .replace("0 2 ", "0 11 ");
+    for (last_try, status, alerts) in [(0, 0, 0), (3, 3, 1)] {
+        let host = Host::new(&[]);
+        host.program("retry.sh", script);
+        host.program(
+            "import.sh",
+            &format!("grep -q 900 \"$CALLS\" && exit {last_try}; exit 3"),
+        );
+        let alert = format!("DBLOCK_URL='{}' dblock alert", host.store.url());
+        host.program("sleep", &alert);
+        host.call(&entry).run().code(status).stdout("");
+        host.call(&entry).run();
+        let tries = "import.sh \nsleep 300\nimport.sh \nsleep 900\nimport.sh \n";
+        assert_eq!(host.calls(), tries);
+        let sent = host.call(&alert).run().code(0);
+        assert_eq!(sent.text().matches("FAILING").count(), alerts, "{sent:?}");
+    }
+}
+
+#[test]
+fn a_job_that_a_deployment_has_put_off_starts_the_new_release() {
+    let host = Host::new(&[]);
+    let entry = cron_command(recipe("No jobs during")[1]).replace("/srv/app/", "./");
+    let releases = r#"for n in 1 2; do
+        mkdir $n && echo "echo $n" >$n/sync && chmod +x $n/sync
+    done; ln -s 1 current; dblock block sync --for 1h"#;
+    host.call(releases).run().code(0);
+    // An hourly entry would wait only for a moment near the end of the hour.
+    let entry = entry.replace("'0 * * * *'", "1d");
+    let waiter = host.call(&format!("exec {entry}")).start();
+    host.store.wait_until_reached_by(&waiter);
+    host.call("ln -sfn 2 current && dblock unblock sync")
+        .run()
+        .code(0);
+    waiter.wait().code(0).stdout("2\n");
 }
 
 #[test]
