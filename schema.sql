@@ -1,4 +1,4 @@
--- dblock: the tables of a MySQL 8+ or MariaDB 10.6+ store, schema version 1.
+-- dblock: the tables of a MySQL or MariaDB store, schema version 1.
 -- `dblock init` applies this file; it may be applied any number of times.
 
 -- A row is a lease. The primary key enforces mutual exclusion.

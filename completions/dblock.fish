@@ -31,12 +31,12 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "acquire" -d 'Acquire 
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "renew" -d 'Extend a lease'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "release" -d 'Release a lease'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "check" -d 'Check whether a lease is still held'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "status" -d 'Show locks and their holders'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "history" -d 'Show past leases and how they ended'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "status" -d 'Show jobs, their problems, and who holds which lock'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "history" -d 'Show past runs of jobs and how they ended'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "metrics" -d 'Print metrics for Prometheus'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "force-release" -d 'Take a lock away from its holder'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "block" -d 'Stop granting a key, for maintenance'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "unblock" -d 'Resume granting a blocked key'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "force-release" -d 'Stop a job and take its lock away'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "block" -d 'Keep a job from starting, for maintenance'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "unblock" -d 'Let a blocked job start again'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "retire" -d 'Stop expecting runs of a job'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "gc" -d 'Delete expired leases and old history'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "init" -d 'Create the tables, or check existing ones'
@@ -45,7 +45,7 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "config" -d 'Show the 
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "resolve" -d 'Say that you have dealt with a job\'s trouble'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "resolve" -d 'Say that you have dealt with a job\'s problem'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r -f
@@ -92,10 +92,10 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'For
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not run if a higher N has already started under this key, and exit with status 79' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --at-most-once and the latest start of --wait'
-scheduled\t'A scheduler: print only problems'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --tries, --at-most-once and the latest start of --wait'
+scheduled\t'A scheduler, even in a terminal: print only problems, and obey all limits'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l prefer -d 'With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy; the default, except for a run with --every'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l output-on-failure -d 'Buffer the job\'s output and print it only if the job fails'
@@ -140,7 +140,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l while-pid -d 'Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l on-lost -d 'With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy; the default, except for a run with --every'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
@@ -624,12 +624,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "renew" -d 'Extend a lease'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "release" -d 'Release a lease'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "check" -d 'Check whether a lease is still held'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "status" -d 'Show locks and their holders'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "history" -d 'Show past leases and how they ended'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "status" -d 'Show jobs, their problems, and who holds which lock'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "history" -d 'Show past runs of jobs and how they ended'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "metrics" -d 'Print metrics for Prometheus'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "force-release" -d 'Take a lock away from its holder'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "block" -d 'Stop granting a key, for maintenance'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "unblock" -d 'Resume granting a blocked key'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "force-release" -d 'Stop a job and take its lock away'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "block" -d 'Keep a job from starting, for maintenance'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "unblock" -d 'Let a blocked job start again'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "retire" -d 'Stop expecting runs of a job'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "gc" -d 'Delete expired leases and old history'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "init" -d 'Create the tables, or check existing ones'
@@ -638,7 +638,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "resolve" -d 'Say that you have dealt with a job\'s trouble'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "resolve" -d 'Say that you have dealt with a job\'s problem'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert resolve help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and __fish_seen_subcommand_from config" -f -a "show" -d 'Show the effective settings and their sources'
 

@@ -12,9 +12,9 @@ use crate::lock::Key;
 
 /// Run a job on one host at a time.
 ///
-/// dblock acquires a lock, runs a command, renews the lease while
-/// the command runs, stops the command if the lease is lost, and releases the
-/// lock when the last process of the command has ended.
+/// Give several hosts the same crontab: dblock runs each job once, on whichever host
+/// is up, and notifies you when a job fails or is missed. It holds a lock while the
+/// job runs, and kills the job before anybody else can get that lock.
 ///
 /// Choose the store with --local, --url, DBLOCK_URL or a
 /// configuration file; see 'dblock help connection'.
@@ -53,13 +53,13 @@ pub(crate) enum Invocation {
     /// Without --key and --owner it checks the lease of the enclosing 'dblock run' locally.
     /// With them, or with --url or --local, it asks the store.
     Check(CheckArgs),
-    /// Show locks and their holders
+    /// Show jobs, their problems, and who holds which lock
     ///
     /// With keys, the exit status is 0 if all are held, and 77 if any is free.
     Status(StatusArgs),
-    /// Show past leases and how they ended
+    /// Show past runs of jobs and how they ended
     ///
-    /// Lists runs and leases taken with 'dblock acquire' in the order in which
+    /// Lists the runs, and the leases taken with 'dblock acquire', in the order in which
     /// they ended: who held the key, for how long, and how it ended.
     History(HistoryArgs),
     /// Print metrics for Prometheus
@@ -68,20 +68,20 @@ pub(crate) enum Invocation {
     /// processes, for all keys together. For each KEY it also prints the leases,
     /// and when the last lease and the last successful run ended.
     Metrics(MetricsArgs),
-    /// Take a lock away from its holder
+    /// Stop a job and take its lock away
     ///
     /// Shows the holder and asks for confirmation. If a job is running, revokes its lease and
     /// waits until the job has stopped or the lease has expired, so that two jobs never overlap.
     /// A lease that is not being renewed is removed at once.
     ForceRelease(ForceReleaseArgs),
-    /// Stop granting a key, for maintenance
+    /// Keep a job from starting, for maintenance
     ///
     /// The current holder keeps the key. Everyone else finds it busy, with the
     /// reason, until 'dblock unblock' or the end of --for. Run it again to change
     /// the reason or the duration. A block with --for is planned maintenance, for which
     /// 'dblock alert' pages nobody.
     Block(WithPattern<BlockOptions>),
-    /// Resume granting a blocked key
+    /// Let a blocked job start again
     Unblock(WithPattern<KeyOnlyArgs>),
     /// Stop expecting runs of a job
     ///
@@ -126,7 +126,7 @@ pub(crate) enum Invocation {
     /// mails it. It prints nothing while nothing changes, and a reminder after a day.
     #[command(display_order = 7)] // It is listed before `metrics`.
     Alert(AlertArgs),
-    /// Say that you have dealt with a job's trouble
+    /// Say that you have dealt with a job's problem
     ///
     /// Ends the present trouble of a job that has failed, died, been missed or is held back by a
     /// block. It runs nothing, and hosts that still wait for that due time run nothing. The next due

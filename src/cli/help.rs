@@ -69,14 +69,13 @@ const COMMON_RUN_OPTIONS: &[&str] = &[
     "busy-exit",
     "every",
     "tries",
-    "once",
     "timeout",
     "on-failure",
-    "output-on-failure",
+    "keep-output",
 ];
 
 /// The number of lines of its examples that `dblock run -h` shows, with the heading.
-const SHORT_EXAMPLES: usize = 6;
+const SHORT_EXAMPLES: usize = 8;
 
 /// The width of the lists that are laid out here. clap wraps its own to fit the terminal.
 const LIST_WIDTH: usize = 80;
@@ -101,10 +100,13 @@ pub fn first_steps() -> String {
 
 const FIRST_STEPS: &str = "  \
   dblock run --key report -- ./report.sh   run a job, unless it is running
-  dblock run --every '0 2 * * *' --tries 1 --key report -- ./report.sh
-                                           in each host's crontab: once a night
-  dblock status                            show who holds which lock
-  dblock force-release report              stop a job and free its lock";
+  dblock crontab --install                 convert your crontab, on each host
+  dblock status                            show the jobs and their problems
+  dblock alert                             report new problems, for cron to mail
+
+  A converted crontab entry, which has to stand on one line:
+  0 2 * * *  dblock run --every '0 2 * * *' --key report --tries 1 --ttl 5m \\
+             --keep-output -- /opt/report.sh";
 
 /// Returns whether an option belongs to the topic `connection`.
 pub(crate) fn is_connection(option: &Arg) -> bool {

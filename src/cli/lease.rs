@@ -20,10 +20,13 @@ pub struct LockArgs {
     /// Length of the lease, 1s to 30d; a bare number is seconds
     #[arg(short, long, value_name = "D", default_value = "30s", value_parser = ttl)]
     pub ttl: Ttl,
-    /// Give up at once if the key is busy (the default)
+    /// Give up at once if the key is busy; the default, except for a run with --every
     #[arg(short, long, conflicts_with = "wait")]
     pub no_wait: bool,
     /// Wait up to D for a busy key; without D, wait forever
+    ///
+    /// A run with --every always waits, until halfway to its next due time. D can only shorten that: the job
+    /// then begins at most D after its due time, or not at all.
     #[arg(short, long, value_name = "D", num_args = 0..=1, value_parser = duration)]
     pub wait: Option<Option<Duration>>,
     /// Exit status if the key is busy

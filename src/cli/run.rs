@@ -105,7 +105,10 @@ pub(crate) struct RunOptions {
     /// With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h
     #[arg(long, value_name = "D", value_parser = up_to_a_year, help_heading = "Lock")]
     pub grace: Option<Duration>,
-    /// With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled
+    /// With --every, whether a person or a scheduler has started this run
+    ///
+    /// Without this option, dblock takes a run in a terminal for a person's: it ignores --tries, but obeys
+    /// --at-most-once and --wait. 'docker exec -t' and 'ssh -t' make a terminal too.
     #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
     pub trigger: Option<TriggerArg>,
     /// With --every and crontab fields, never start the job a second time for one due time, even after a crash
@@ -172,9 +175,9 @@ pub enum LeftoversArg {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum TriggerArg {
-    /// A person: say at once why the job does not run, and ignore --at-most-once and the latest start of --wait
+    /// A person: say at once why the job does not run, and ignore --tries, --at-most-once and the latest start of --wait
     Manual,
-    /// A scheduler: print only problems
+    /// A scheduler, even in a terminal: print only problems, and obey all limits
     Scheduled,
 }
 

@@ -239,30 +239,6 @@ fn the_table_of_exit_statuses_in_the_documentation() {
 }
 
 #[test]
-fn each_link_between_pages_leads_somewhere() {
-    let folders = [root().to_owned(), root().join("docs")];
-    let pages = folders.iter().flat_map(|folder| {
-        let entries = fs::read_dir(folder).expect("a folder");
-        entries.map(|entry| entry.expect("an entry").path())
-    });
-    for page in pages.filter(|path| path.extension().is_some_and(|end| end == "md")) {
-        let text = fs::read_to_string(&page).expect("a page");
-        let links = text
-            .split("](")
-            .skip(1)
-            .filter_map(|rest| rest.split(')').next());
-        let links = links.filter_map(|link| link.split('#').next());
-        // Releases are beside the repository, on the site that has it.
-        let elsewhere = ["http", "../../../releases"];
-        let is_elsewhere = |link: &&str| elsewhere.iter().any(|site| link.starts_with(site));
-        for link in links.filter(|link| !link.is_empty() && !is_elsewhere(link)) {
-            let target = page.with_file_name(link);
-            assert!(target.exists(), "{} links to {link}", page.display());
-        }
-    }
-}
-
-#[test]
 fn each_package_has_its_reason() {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("there is a manifest");
     let text = fs::read_to_string(root().join("CONTRIBUTING.md")).expect("there is a guide");

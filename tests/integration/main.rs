@@ -34,6 +34,7 @@ mod generated;
 mod harness;
 mod layers;
 mod library;
+mod manual;
 mod packaging;
 mod recipes;
 mod replay;

@@ -3,9 +3,13 @@
 
 mod alerts;
 mod ci;
+mod morning;
 mod pipelines;
 mod prometheus_rules;
 mod readme;
+mod screen;
+mod tasks;
+mod tutorial;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,6 +20,7 @@ use tempfile::TempDir;
 
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, search_path};
+use crate::support::pty::{DASH, Terminal};
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, cleanup};
@@ -56,6 +61,12 @@ fn cron_command(crontab: &str) -> String {
     fields[5..].join(" ").replace("\\%", "%")
 }
 
+/// Returns the command of the crontab entry that the manual and the help show first.
+pub(crate) fn standard_entry() -> String {
+    let page = include_str!("../../docs/schedules.md");
+    cron_command(recipe_in(page, "The standard entry")[0])
+}
+
 /// Returns the path of the configuration file in a home, where cron's jobs find it too.
 fn configuration_in(home: &Path) -> PathBuf {
     let directory = home.join(".config/dblock");
@@ -94,7 +105,11 @@ impl Host {
 
     /// Returns a host with `report.sh`, whose crontab(1) keeps a file.
     fn with_crontab(text: &str) -> Self {
-        let host = Self::new(&["report.sh"]);
+        Self::with_crontab_and(TestStore::embedded(), text)
+    }
+
+    fn with_crontab_and(store: TestStore<'static>, text: &str) -> Self {
+        let host = Self::with(store, &["report.sh"]);
         fs::write(host.programs.join("installed"), text).expect("a file");
         let script =
             "#!/bin/sh\ncase $1 in -l) cat installed ;; -) cat >new && mv new installed ;; esac";
@@ -179,8 +194,39 @@ fn setup_commands_work_as_written() {
 }
 
 #[test]
+fn the_dialogue_asks_what_the_setup_page_shows_and_writes_the_standard_entry() {
+    let host = Host::with_crontab_and(TestStore::on_one_server(), "0 2 * * * /opt/report.sh\n");
+    let (home, password) = (host.store.file(""), host.store.file("password"));
+    fs::write(&password, PASSWORD).expect("a file");
+    let (url, password) = (host.store.url(), password.display());
+    let settings = format!("url = '{url}'\npassword-file = '{password}'");
+    fs::write(configuration_in(&home), settings).expect("a file");
+    let mut terminal = Terminal::with(&host.store, DASH);
+    let (home, programs) = (home.display(), host.programs.display());
+    terminal.line(&format!(
+        "cd '{programs}'; unset DBLOCK_URL DBLOCK_PASSWORD; HOME='{home}' PATH=$PWD:$PATH dblock crontab --install"
+    ));
+    let dialogue = recipe_in(SETUP, "Convert the crontab")[0];
+    for question in dialogue.lines().filter(|line| line.ends_with(']')) {
+        // The host has another name.
+        terminal.expect(question.trim().split("web-1").next().expect("a question"));
+        terminal.line("");
+    }
+    terminal.prompt();
+    let installed = host.call("crontab -l").run().code(0);
+    let (_, options) = installed
+        .text()
+        .split_once("dblock run ")
+        .expect("an entry");
+    let (before_checksum, rest) = options.split_once("report-").expect("a key");
+    let (_, after_checksum) = rest.split_once(' ').expect("options");
+    let entry = format!("dblock run {before_checksum}report {after_checksum}");
+    assert_eq!(entry.lines().next(), Some(&*standard_entry()));
+}
+
+#[test]
 fn a_line_by_ansible() {
-    let tasks = recipe("The same line by Ansible")[0];
+    let tasks = recipe("The same entry by Ansible")[0];
     let value = |name: &str| {
         let value = tasks
             .lines()

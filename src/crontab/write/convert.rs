@@ -300,7 +300,7 @@ fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
 
 /// Returns the end of a note on a line that no longer starts its job under its key.
 fn advice_to_retire(locked: &Locked<'_>) -> String {
-    let key = quote(locked.value("key").unwrap_or("KEY"));
+    let key = crate::system::shell::quote_for_any_shell(locked.value("key").unwrap_or("KEY"));
     format!("; once no host runs it under its key: dblock retire {key}")
 }
 

@@ -89,7 +89,6 @@ fn mail() {
     host.job("etl-orders", "exit 3");
     host.job("report", "exit 3");
     let line = cron_command(recipe_in(PAGE, "# Alerts")[0]);
-    assert_eq!(line, cron_command(super::recipe("An alarm by mail")[0]));
     let by_cron = host.call(&line);
     assert_eq!(by_cron.run().code(0).text().matches("FAILING").count(), 2);
     let line = cron_command(recipe_in(PAGE, "Mail")[0]);
@@ -230,7 +229,7 @@ fn kubernetes() {
 #[test]
 fn watcher_is_pinged_unless_the_line_could_not_notify() {
     let (host, service) = (Host::new(&[]), Service::start());
-    let line = cron_command(recipe_in(PAGE, "Who watches")[0]);
+    let line = cron_command(recipe_in(PAGE, "If cron stops")[0]);
     let line = service.instead_of("hc-ping.com", &line);
     let (output, request, _) = service.serve(host.call(&line), "200 OK");
     output.code(0).quiet().stdout("");

@@ -3,6 +3,7 @@
 
 mod picture;
 
+use super::screen::session;
 use super::{Host, blocks, cron_command};
 use crate::support::PASSWORD;
 use crate::support::server::Server;
@@ -13,17 +14,6 @@ fn blocks_in(language: &str) -> Vec<&'static str> {
     let all = blocks(README).into_iter();
     all.filter_map(|(its, code)| (its == language).then_some(code))
         .collect()
-}
-
-/// Returns the commands of a console block, and all of its output.
-fn session(block: &str) -> (Vec<&str>, String) {
-    let (commands, output): (Vec<_>, Vec<_>) =
-        block.lines().partition(|line| line.starts_with("$ "));
-    let commands = commands.into_iter().map(|line| &line[2..]).collect();
-    (
-        commands,
-        output.into_iter().flat_map(|line| [line, "\n"]).collect(),
-    )
 }
 
 /// Returns a refusal without what depends on the host and the time.

@@ -94,7 +94,7 @@ const SETTINGS: &[&str] = &[
 ];
 
 /// The superuser with which the tests inspect the server.
-const SUPERUSER: &str = "postgres";
+pub(crate) const SUPERUSER: &str = "postgres";
 
 /// Returns the command prefix for a server that refuses to run as root.
 ///

@@ -185,6 +185,12 @@ impl Terminal {
         })
     }
 
+    /// Returns all that the terminal has shown after the previous match.
+    pub(crate) fn unread(&mut self) -> &str {
+        self.look();
+        &self.shown[self.read..]
+    }
+
     /// Waits for the shell's prompt, and returns what is shown before it.
     #[track_caller]
     pub(crate) fn prompt(&mut self) -> String {

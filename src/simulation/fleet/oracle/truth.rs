@@ -330,9 +330,10 @@ impl<'a> Truth<'a> {
         let is_replaced = resolutions.any(|it| (restore.end..first_look).contains(&it.at));
         // Not in the manual of 0.2.3: a host remembers one success of each job. After an earlier restore, it
         // keeps the lost one until the round after that which has reported the gap.
-        let could_note_from = match self.log.restores.iter().any(|it| it.end < run.life.end) {
-            true => self.first_look(host, run.life.end) + 1,
-            false => run.life.end,
+        let could_note_from = if self.log.restores.iter().any(|it| it.end < run.life.end) {
+            self.first_look(host, run.life.end) + 1
+        } else {
+            run.life.end
         };
         self.remembers(host, could_note_from..restore.end, now)
             && (!has_new_url || (self.remembers(host, in_backup..replaced, now) && !is_replaced))

@@ -1,0 +1,106 @@
+//! The pages of the manual agree with each other, and with what the program and the man pages refer to.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::generated::root;
+use crate::recipes::standard_entry;
+use crate::support::dblock::Dblock;
+
+/// The pages that the messages and the man pages of released versions name.
+const NAMED_BY_RELEASES: &str = "coming-from fencing logins recipes schedules stores upgrading";
+
+fn files_in(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).expect("a folder");
+    Vec::from_iter(entries.map(|entry| entry.expect("an entry").path()))
+}
+
+fn pages() -> impl Iterator<Item = (PathBuf, String)> {
+    let files = [files_in(root()), files_in(&root().join("docs"))].concat();
+    let is_page = |path: &PathBuf| path.extension().is_some_and(|end| end == "md");
+    let pages = files.into_iter().filter(is_page);
+    pages.map(|path| (path.clone(), fs::read_to_string(path).expect("a page")))
+}
+
+/// Returns whether a page has a heading with this anchor, as GitHub derives it.
+fn has_anchor(page: &Path, anchor: &str) -> bool {
+    let text = fs::read_to_string(page).expect("a page");
+    let mut headings = text.lines().filter(|line| line.starts_with('#'));
+    headings.any(|heading| {
+        let mut words = heading.trim_start_matches(['#', ' ']).to_lowercase();
+        words.retain(|letter| letter.is_alphanumeric() || "-_ ".contains(letter));
+        words.replace(' ', "-") == anchor
+    })
+}
+
+#[test]
+fn each_link_leads_to_a_page_and_a_heading() {
+    // Releases are beside the repository, on the site that has it.
+    let elsewhere = ["http", "../../../releases"];
+    let mut broken = Vec::new();
+    for (page, text) in pages() {
+        let links = text.split("](").skip(1);
+        let links = links.filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !elsewhere.iter().any(|site| link.starts_with(site))) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() {
+                page.clone()
+            } else {
+                page.with_file_name(file)
+            };
+            if !target.exists() || !(anchor.is_empty() || has_anchor(&target, anchor)) {
+                broken.push(format!("{} links to {link}", page.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn each_page_that_a_man_page_or_a_release_names_is_there() {
+    let sections = files_in(&root().join("man/sections"));
+    let text = String::from_iter(sections.iter().flat_map(fs::read_to_string));
+    let named_today = text.split("/docs/").skip(1);
+    let named_today = named_today.filter_map(|rest| Some(rest.split_once(".md")?.0));
+    for name in named_today.chain(NAMED_BY_RELEASES.split(' ')) {
+        assert!(root().join(format!("docs/{name}.md")).exists(), "{name}");
+    }
+}
+
+#[test]
+fn the_first_crontab_entry_of_each_page_is_the_standard_one() {
+    let is_entry = |line: &&str| {
+        line.starts_with(|first: char| first.is_ascii_digit()) && line.contains(" dblock run ")
+    };
+    for (page, text) in pages() {
+        if let Some(entry) = text.lines().find(is_entry) {
+            assert!(
+                entry.ends_with(&standard_entry()),
+                "{}: {entry}",
+                page.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn the_help_has_the_standard_entry_and_explains_its_options() {
+    let help = |words: &str| {
+        let output = Dblock::unconfigured().args(words.split(' ')).run().code(0);
+        let words = output
+            .text()
+            .split_whitespace()
+            .filter(|word| *word != "\\");
+        Vec::from_iter(words).join(" ")
+    };
+    let (entry, short_help) = (standard_entry(), help("run -h"));
+    assert!(help("--help").contains(&entry));
+    assert!(short_help.contains(&entry));
+    for option in entry
+        .split(' ')
+        .filter(|word| word.len() > 2 && word.starts_with("--"))
+    {
+        let (_, options) = short_help.split_once("Usage:").expect("a usage line");
+        assert!(options.contains(&format!(" {option} ")), "{option}");
+    }
+}

@@ -1,0 +1,213 @@
+//! The commands and the runbooks of docs/tasks.md.
+
+use nix::sys::signal::Signal;
+
+use super::morning::Morning;
+use super::screen::{is_like, session};
+use super::{Host, administrator, recipe_in};
+use crate::support::postgres::{Postgres, SUPERUSER};
+use crate::support::server::Server;
+use crate::support::store::TestStore;
+use crate::support::{PASSWORD, wait};
+
+const PAGE: &str = include_str!("../../../docs/tasks.md");
+
+/// It is about noon on a [`Host`], so this is one hour late.
+const INVOICES: &str =
+    "exec dblock run --every '0 11 * * *' --grace 3h --key invoices --at-most-once -- invoices.sh";
+
+/// Types the commands of a task's first example, and compares their output.
+fn assert_shown_as_written(morning: &Morning, task: &str) {
+    let (commands, shown) = session(recipe_in(PAGE, task)[0]);
+    let output = morning.in_terminal(&commands.join("\n")).run();
+    assert!(
+        is_like(output.text(), &shown, &[]),
+        "{task}\n{}",
+        output.text()
+    );
+}
+
+#[test]
+fn each_answer_shows_what_its_command_prints() {
+    let morning = Morning::after_a_failure();
+    // Whether this table has the column WAITED depends on the machine's speed.
+    let (commands, shown) = session(recipe_in(PAGE, "What has run")[0]);
+    let history = morning.in_terminal(commands[0]).run().code(0);
+    assert_eq!(history.text().lines().last(), shown.lines().last());
+    for task in [
+        "Is everything",
+        "What runs next",
+        "Why did it",
+        "Say that",
+        "Pause a job",
+    ] {
+        assert_shown_as_written(&morning, task);
+    }
+}
+
+#[test]
+fn a_failed_job_runs_again_once_by_its_suggested_command_and_then_by_hand() {
+    let morning = Morning::after_a_failure();
+    morning.host.program("report.sh", "");
+    let [suggested, by_hand] = recipe_in(PAGE, "Run it again")[..] else {
+        panic!("two commands are expected");
+    };
+    assert!(recipe_in(PAGE, "Why did it")[0].contains(&suggested[2..]));
+    for (command, runs) in [(suggested, 2), (suggested, 2), (by_hand, 3)] {
+        morning.in_terminal(&command[2..]).run().code(0);
+        assert_eq!(morning.host.calls().matches("report.sh").count(), runs);
+    }
+}
+
+#[test]
+fn a_wait_for_a_lock_names_its_holder() {
+    let morning = Morning::after_a_failure();
+    let gate = morning.host.store.gate();
+    morning
+        .host
+        .program("report.sh", &format!("echo $$; {}", gate.wait()));
+    morning.host.program("repair.sh", "");
+    let mut holder = morning
+        .on(
+            "web-2",
+            "dblock run --key report --ttl 5m -- /opt/report.sh",
+        )
+        .start();
+    holder.job();
+    let (commands, shown) = session(recipe_in(PAGE, "Wait for a lock")[0]);
+    let mut waiter = morning.in_terminal(commands[0]).start();
+    let lines = waiter.lines(shown.lines().count()).join(" ");
+    assert!(is_like(&lines, &shown, &[]), "{lines}");
+    gate.open();
+    holder.wait().code(0);
+    waiter.wait().code(0);
+    assert!(morning.host.calls().ends_with("repair.sh \n"));
+}
+
+#[test]
+fn a_host_is_rebooted_only_after_its_jobs_have_ended() {
+    let host = Host::new(&["systemctl", "reboot"]);
+    host.program("sudo", "#!/bin/sh\nexec \"$@\"");
+    let gate = host.store.gate();
+    host.program(
+        "report.sh",
+        &format!("{}; echo ended >>\"$CALLS\"", gate.wait()),
+    );
+    // The job ends only once the runbook has had to wait for it.
+    host.program(
+        "sleep",
+        "#!/bin/sh\n[ $1 != 1 ] || : >\"$CALLS.waits\"; exec /bin/sleep 0.05",
+    );
+    let runbook = recipe_in(PAGE, "Reboot one host")[0];
+    let script = format!(
+        "dblock run --key report -- report.sh &\n\
+         until grep -qs report \"$CALLS\"; do /bin/sleep 0.05; done\n{runbook}"
+    );
+    // Other tests have dblock processes too.
+    let own_processes = "exec unshare -r --pid --fork --mount-proc --kill-child sh -c \"$SCRIPT\"";
+    let session = host.call(own_processes).env("SCRIPT", script).start();
+    wait::until("the runbook to wait", || {
+        wait::check(host.store.file("calls.waits").exists(), host.calls())
+    });
+    gate.open();
+    session.wait().code(0);
+    assert_eq!(
+        host.calls(),
+        "report.sh \nsystemctl stop cron\nended\nreboot \n"
+    );
+}
+
+#[test]
+fn a_job_that_is_stopped_until_its_next_due_time_does_not_start_again() {
+    let host = Host::new(&[]);
+    host.program("report.sh", "echo $$; exec sleep 600");
+    let entry =
+        "exec dblock run --every '0 11 * * *' --grace 3h --ttl 6s --key report -- report.sh";
+    let mut first = host.call(entry).start();
+    first.job();
+    let second = host.call(entry).start();
+    for command in recipe_in(PAGE, "Stop a job")[0].lines() {
+        let confirmed = command[2..].replace("force-release", "force-release --yes");
+        host.call(&confirmed).run().code(0);
+    }
+    first.wait().code(76);
+    second.wait().code(0);
+    assert_eq!(host.calls(), "report.sh \n");
+}
+
+#[test]
+fn no_job_runs_twice_in_a_move_to_another_mariadb() {
+    let [old, new] = [(); 2].map(|()| TestStore::on(Server::alone()));
+    let [from, to] = [&old, &new].map(|store| store.database().name().to_owned());
+    let copy = recipe_in(PAGE, "Move to another database")[1]
+        .replace("--host db1 --user root -p", "")
+        .replace("--host db2 --user root -p", "")
+        .replace(" ops >", &format!(" {from} >"))
+        .replace(" ops <", &format!(" {to} <"));
+    move_store(old, &new.url(), &copy);
+}
+
+#[test]
+fn no_job_runs_twice_in_a_move_to_another_postgres() {
+    let [old, new] = [(); 2].map(|()| TestStore::postgres());
+    let [from, to] = [&old, &new].map(|store| store.pg().name().to_owned());
+    let server = old.pg().server();
+    let login = format!(
+        "--host {} --port {} --username {SUPERUSER}",
+        server.place().display(),
+        server.port()
+    );
+    let copy = recipe_in(PAGE, "Move to another database")[2]
+        .replace("--host db1 --username postgres", &login)
+        .replace("--host db2 --username postgres", &login)
+        .replace(
+            "pg_dump",
+            &Postgres::program("pg_dump").display().to_string(),
+        )
+        .replace("psql", &Postgres::program("psql").display().to_string())
+        .replace(" ops >", &format!(" {from} >"))
+        .replace("ops.sql ops", &format!("ops.sql {to}"));
+    // The dump has the rights of the old account, whose name the new one has in the runbook.
+    let new_url = old.url().replace(&from, &to);
+    move_store(old, &new_url, &copy);
+}
+
+/// Follows the runbook while a job becomes due, and its host waits with the old URL.
+fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
+    let [block, _, _, unblock] = recipe_in(PAGE, "Move to another database")[..] else {
+        panic!("the runbook has other steps than this test knows");
+    };
+    let host = Host::with(old, &["invoices.sh", "report.sh"]);
+    let report = INVOICES.replace("invoices", "report");
+    let on_new = |script: &str| host.call(script).env("DBLOCK_URL", new_url);
+    host.call(&report).run().code(0);
+    let declare = format!(
+        "echo \"0 11 * * * {}\" | dblock crontab --declare",
+        &INVOICES[5..]
+    );
+    host.call(&declare).run().code(0);
+
+    host.call(block).run().code(0);
+    let waiter = host.call(INVOICES).start();
+    wait::until("the host to wait", || {
+        let status = host.call("dblock status invoices").run();
+        wait::check(status.text().contains("waiting"), status.text().to_owned())
+    });
+    let home = administrator();
+    let copy = host
+        .call(&format!("set -e\n{copy}"))
+        .env("HOME", home.path());
+    copy.env("PGPASSWORD", PASSWORD).run().code(0);
+    on_new(unblock).run().code(0);
+    for entry in [INVOICES, INVOICES, &report] {
+        on_new(entry).run().code(0);
+    }
+
+    host.call("dblock run --key invoices -- invoices.sh")
+        .run()
+        .code(75);
+    waiter.assert_running();
+    waiter.signal(Signal::SIGTERM);
+    waiter.wait();
+    assert_eq!(host.calls(), "report.sh \ninvoices.sh \n");
+}
