@@ -140,7 +140,8 @@ impl ScheduleState {
     pub(crate) fn put_off_until(&self, end: StoreTime, is_running: bool) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.open_due_time_before(end)?;
-        let has_had_its_run = due <= job.now && (is_running || job.failed_at() >= Some(due));
+        let has_had_its_run =
+            job.may_have_begun(due, job.now) && (is_running || job.failed_at() >= Some(due));
         (end <= job.end_of_wait(due) && !has_had_its_run).then_some(due)
     }
 

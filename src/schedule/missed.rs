@@ -43,13 +43,7 @@ impl ScheduleState {
         let job = &self.job;
         // A resolution leaves a due time open that is within its grace, which may be that of the success.
         let resolution = job.records.resolution.as_ref();
-        // With an interval, a success also covers a due time that the store has expected a little later.
-        let reach = if job.calendar.is_some() {
-            Duration::ZERO
-        } else {
-            job.interval() / 2
-        };
-        if resolution.is_some_and(|it| it.at >= at) && job.due_at() > at + reach {
+        if resolution.is_some_and(|it| it.at >= at) && !job.may_have_begun(job.due_at(), at) {
             return false;
         }
         // The job has become known anew since then, as after `retire`.

@@ -23,7 +23,7 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
         if keys.binary_search(&&key).is_err() {
             continue;
         }
-        let is_running = state.job.due_at() <= state.job.now
+        let is_running = state.job.may_have_begun(state.job.due_at(), state.job.now)
             && session
                 .rows(&key)
                 .is_ok_and(|rows| rows.iter().any(Holder::is_running));

@@ -142,6 +142,15 @@ impl ScheduledJob {
         }
     }
 
+    /// Returns whether a run that has begun by `moment` can be that for a due time. The due times of an
+    /// interval are estimates, and a run counts for half an interval.
+    pub(crate) fn may_have_begun(&self, due: StoreTime, moment: StoreTime) -> bool {
+        match self.calendar {
+            Some(_) => due <= moment,
+            None => due <= moment + self.interval() / 2,
+        }
+    }
+
     /// Returns until when a punctual start waits for the store or the key.
     pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
         let latest_start = self.records.latest_start().unwrap_or(Duration::MAX);

@@ -124,8 +124,9 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
     // jobs.md: a job that you move "becomes overdue too, unless you let the store know".
     let is_undeclared = page.is("NOT TRIED") && truth.has_undeclared_edit(now);
     // alerts.md: "A block without --for is a problem", whatever has made the job overdue.
-    let is_blocked_after_restore = page.is("BLOCKED")
-        && truth.has_restore_in(truth.scenario.begin..now)
+    let is_open = |due: &&DueTime| due.at + due.grace < now && !truth.is_settled_in(due.at..now);
+    let is_blocked_without_end = page.is("BLOCKED")
+        && (truth.has_restore_in(truth.scenario.begin..now) || truth.dues.iter().any(is_open))
         && (truth.blocks.iter()).any(|it| !it.is_announced && it.life.contains(&now));
     // jobs.md: a job that is removed and not retired "is reported as NOT TRIED".
     let is_unretired = truth.removed_at() < now
@@ -140,7 +141,7 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
     if is_reminder
         || is_unretired
         || is_undeclared
-        || is_blocked_after_restore
+        || is_blocked_without_end
         || is_broken(truth, page)
         // A run may end in the same millisecond, and after the round.
         || is_broken(truth, &Notification { at: now - 1, ..page.clone() })
