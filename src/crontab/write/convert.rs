@@ -19,7 +19,7 @@ use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
 use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
-use crate::system::shell::quote;
+use crate::system::shell::{quote, quote_for_any_shell};
 
 /// The longest command that Debian's cron accepts, in bytes.
 const COMMAND_MAX: usize = 998;
@@ -300,7 +300,7 @@ fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
 
 /// Returns the end of a note on a line that no longer starts its job under its key.
 fn advice_to_retire(locked: &Locked<'_>) -> String {
-    let key = crate::system::shell::quote_for_any_shell(locked.value("key").unwrap_or("KEY"));
+    let key = quote_for_any_shell(locked.value("key").unwrap_or("KEY"));
     format!("; once no host runs it under its key: dblock retire {key}")
 }
 
