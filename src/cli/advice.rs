@@ -182,4 +182,13 @@ mod tests {
             assert!(dblock.find_subcommand(word).is_none(), "{word}");
         }
     }
+
+    /// Installed versions go on naming these headings, so they have to stay.
+    #[test]
+    fn each_task_that_an_answer_names_is_in_the_manual() {
+        let page = include_str!("../../docs/tasks.md");
+        for task in INTENTS.iter().filter_map(|intent| intent.task) {
+            assert!(page.contains(&format!("\n## {task}\n")), "{task}");
+        }
+    }
 }
