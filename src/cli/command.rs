@@ -128,7 +128,7 @@ pub(crate) enum Invocation {
     Alert(AlertArgs),
     /// Say that you have dealt with a job's problem
     ///
-    /// Ends the present trouble of a job that has failed, died, been missed or is held back by a
+    /// Ends the present problem of a job that has failed, died, been missed or is held back by a
     /// block. It runs nothing, and hosts that still wait for that due time run nothing. The next due
     /// time is expected as before.
     #[command(display_order = 10)] // It is listed before `retire`.
