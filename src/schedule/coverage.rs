@@ -45,7 +45,7 @@ impl ScheduleState {
         let mut gap = None;
         let mut token = last_success;
         if entry.succeeded() {
-            gap = self.follow_lines(&mut lines, &self.by_clock_of_store(due, entry));
+            gap = self.follow_lines(&mut lines, &self.without_lead_of_clock(due, entry));
             coverage.set_overrun(self.overrun_after(entry, due));
             coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
@@ -60,13 +60,15 @@ impl ScheduleState {
         (coverage, gap)
     }
 
-    /// An interval counts by the store's clock alone, so nothing has checked that of the start's host.
-    fn by_clock_of_store(&self, due: &Due, entry: &Entry) -> Due {
-        if !due.is_interval() {
-            return due.clone();
+    /// Nothing has checked the clock of an interval's host, and a fast one would invent a gap. The store's
+    /// clock shows only the latest possible start, because the end of the run may have taken long to arrive.
+    fn without_lead_of_clock(&self, due: &Due, entry: &Entry) -> Due {
+        let latest = self.job.now - entry.held - entry.waited.unwrap_or_default();
+        let latest = latest.taken_as_host_time();
+        if due.is_interval() && due.started > latest {
+            return due.moved(due.every.clone(), latest);
         }
-        let started = self.job.now - entry.held - entry.waited.unwrap_or_default();
-        due.moved(due.every.clone(), started.taken_as_host_time())
+        due.clone()
     }
 
     /// Returns the line that the alarm has followed, if a run replaces it and it is not known yet.

@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gap_of_an_interval_goes_by_the_clock_of_the_store() {
+    fn neither_a_fast_clock_nor_a_late_release_gives_an_interval_a_gap() {
         let gap = |minute_of_host, minute| {
             let mut key = TestKey::default();
             key.run(&interval(60), 0);
@@ -277,7 +277,8 @@ mod tests {
             key.state(minute).missed().map(|gap| gap.first)
         };
         assert_eq!(gap(180, 120), None);
-        assert_eq!(gap(120, 180), Some(at(120)));
+        assert_eq!(gap(120, 170), None);
+        assert_eq!(gap(180, 180), Some(at(120)));
     }
 
     #[test]
