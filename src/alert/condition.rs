@@ -55,6 +55,10 @@ impl KeyCondition {
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
             let mut problem = Problem::planned(planned);
+            // A backup may have the lease of a run that went on to succeed.
+            if (causes.restore).is_some_and(|it| it.inhibits(Trouble::HostDied, facts)) {
+                return Self::Paused(problem);
+            }
             // The block hides the diagnosis of a run that has ended badly before or during the block.
             problem.diagnosis.headline += if facts.has_dead_run() {
                 ", and its last run was interrupted"

@@ -69,9 +69,15 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
                 && run.is_recorded
                 && run.life.end - run.life.start <= 2 * truth.job.length
                 && run.by == start.by;
-            !is_usual && (run.due == start.due || overlap(&run.life, &since))
+            // dblock-run(1): "Two lines share one run" if their times are close, as after an edit.
+            let is_shared = run.due != start.due
+                && (start.due - run.due).abs() < truth.job.period / 2
+                && run.end != RunEnd::Succeeded;
+            is_shared || (!is_usual && (run.due == start.due || overlap(&run.life, &since)))
         });
+    let is_too_late = (truth.job.wait).is_some_and(|wait| start.life.start > start.due + wait);
     has_odd_run
+        || (is_too_late && !truth.log.lost_replies.is_empty())
         || truth.has_outage_in(since.clone())
         || truth
             .log

@@ -57,12 +57,21 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     if !truth.has_begun(due, truth.scenario.end) && is_replaced_unseen(truth, due) {
         return;
     }
+    // An edit during an outage has reached the store neither by a declaration nor by a start.
+    let is_unknown = truth.has_undeclared_edit(due.at) && truth.has_outage_in(due.at..due.at);
+    if is_unknown && !truth.has_begun(due, truth.scenario.end) {
+        return;
+    }
     // dblock-alert(1): it "reports the first two such gaps at once. It sums up further ones once a day".
     let gaps = truth
         .notifications
         .iter()
         .filter(|it| it.event == "missed" && it.at > due.at - DAY);
-    if gaps.count() >= 2 && truth.scenario.end < due.at + DAY + HOUR {
+    // For a job that fails on and off, it "adds missed due times to the daily reminder".
+    let mut sent = truth.notifications.iter();
+    let had_trouble =
+        sent.any(|it| it.is_trouble() && (due.at - 13 * HOUR..due.at).contains(&it.at));
+    if gaps.count() + usize::from(had_trouble) >= 2 && truth.scenario.end < due.at + DAY + HOUR {
         return;
     }
     let since = truth
