@@ -129,15 +129,20 @@ impl<'a> Rerun<'a> {
             return Diagnosis::new(kind, headline, &step);
         }
         let command = self.who.and_then(|who| rerun_command(facts, who));
+        let mut effect = self.circumstances.join(", ");
+        // Without them a job may do something else, succeed, and so end its incident.
+        if command.is_some() && facts.schedule.is_some() {
+            effect += "; first set any variables that its crontab sets";
+        }
         let diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
             (None, Some(_)) => Diagnosis::new(kind, headline, "run its crontab line by hand"),
             (None, None) => Diagnosis::new(kind, headline, "start the job again"),
         };
-        if self.circumstances.is_empty() {
+        if effect.is_empty() {
             diagnosis
         } else {
-            diagnosis.with_effect(&self.circumstances.join(", "))
+            diagnosis.with_effect(&effect)
         }
     }
 }

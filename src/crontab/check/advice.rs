@@ -151,7 +151,7 @@ fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
             if let Some(every) = line.every_without_ignored_zone(lines) {
                 notes.push(line.job.note(format!(
                     "BusyBox's crond ignores CRON_TZ, so on a host in another zone this --every \
-                     loses runs; write --every '{every}'"
+                     loses runs; on all hosts between two runs, write --every '{every}'"
                 )));
             }
         }

@@ -241,6 +241,9 @@ fn align_line(
     let corrected = line.corrected_every(lines_of_job);
     if let Some(every) = corrected.or_else(|| line.every_without_ignored_zone(lines_of_job)) {
         summary = format!("--every is now '{every}'");
+        if line.every_without_ignored_zone(lines_of_job).is_some() {
+            summary += "; convert all hosts between two runs, or the job may run twice";
+        }
         wanted.insert("every", format!("--every {}", quoted(&every)));
     }
     if let Some(grace) = times::grace(lines_of_job.iter().map(|line| &line.times))

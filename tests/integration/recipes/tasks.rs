@@ -65,23 +65,17 @@ fn a_wait_for_a_lock_names_its_holder() {
     let gate = morning.host.store.gate();
     morning
         .host
-        .program("report.sh", &format!("echo $$; {}", gate.wait()));
-    morning.host.program("repair.sh", "");
-    let mut holder = morning
-        .on(
-            "web-2",
-            "dblock run --key report --ttl 5m -- /opt/report.sh",
-        )
-        .start();
-    holder.job();
+        .program("deploy.sh", &format!("echo $$; {}", gate.wait()));
     let (commands, shown) = session(recipe_in(PAGE, "Wait for a lock")[0]);
+    let mut holder = morning.on("web-2", commands[0]).start();
+    holder.job();
     let mut waiter = morning.in_terminal(commands[0]).start();
     let lines = waiter.lines(shown.lines().count()).join(" ");
     assert!(is_like(&lines, &shown, &[]), "{lines}");
     gate.open();
     holder.wait().code(0);
     waiter.wait().code(0);
-    assert!(morning.host.calls().ends_with("repair.sh \n"));
+    assert!(morning.host.calls().ends_with("deploy.sh \ndeploy.sh \n"));
 }
 
 #[test]
@@ -143,7 +137,8 @@ fn no_job_runs_twice_in_a_move_to_another_mariadb() {
         .replace("--host db1 --user root -p", "")
         .replace("--host db2 --user root -p", "")
         .replace(" ops >", &format!(" {from} >"))
-        .replace(" ops <", &format!(" {to} <"));
+        .replace(" ops <", &format!(" {to} <"))
+        .replace("USER jobs", &format!("USER {}", old.database().user()));
     move_store(old, &new.url(), &copy);
 }
 
@@ -166,10 +161,11 @@ fn no_job_runs_twice_in_a_move_to_another_postgres() {
         )
         .replace("psql", &Postgres::program("psql").display().to_string())
         .replace(" ops >", &format!(" {from} >"))
-        .replace("ops.sql ops", &format!("ops.sql {to}"));
+        .replace("ops.sql ops", &format!("ops.sql {to}"))
+        .replace("ROLE jobs", &format!("ROLE {}", old.pg().user()));
     // The dump has the rights of the old account, whose name the new one has in the runbook.
-    let new_url = old.url().replace(&from, &to);
-    move_store(old, &new_url, &copy);
+    server.query(&format!("GRANT {} TO {}", old.pg().user(), new.pg().user()));
+    move_store(old, &new.url(), &copy);
 }
 
 /// Follows the runbook while a job becomes due, and its host waits with the old URL.
@@ -203,10 +199,11 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
         on_new(entry).run().code(0);
     }
 
-    host.call("dblock run --key invoices -- invoices.sh")
-        .run()
-        .code(75);
-    waiter.assert_running();
+    // A host that has kept the old URL.
+    for command in [unblock, INVOICES, "dblock doctor"] {
+        host.call(command).run().code(78);
+    }
+    // It may have given up by now. Until it is reaped, its pid stays its own.
     waiter.signal(Signal::SIGTERM);
     waiter.wait();
     assert_eq!(host.calls(), "report.sh \ninvoices.sh \n");
