@@ -246,7 +246,7 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
         cron, ok 29h, unnoted, failed 5h
             FAILING: the last run failed at <5h> on web-2 (exit 3)
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first set any variables that its crontab sets)
         cron, ok 29h, failed 5h, no-history
             FAILING: the last run failed at <5h> on web-2 (exit 3)
             run its crontab line by hand (once the cause is fixed)

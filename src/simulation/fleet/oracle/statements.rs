@@ -4,7 +4,7 @@
 use super::truth::{TTL, Truth};
 use super::verdict::Verdict;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{Notification, RunEnd, Start, Starter, overlap};
+use crate::simulation::fleet::log::{Notification, Run, RunEnd, Start, Starter, overlap};
 use crate::simulation::fleet::scenario::{Event, host_name};
 use crate::simulation::fleet::scheduler::{MINUTE, SECOND};
 
@@ -77,7 +77,11 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
 fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let (now, text) = (sent.at, sent.summary.to_lowercase());
     let is_restored = truth.has_restore_in(truth.scenario.begin..now);
-    let last_run = truth.last_run_ended_by(now).filter(|_| !is_restored);
+    // A store without a history knows only of the job's own runs.
+    let is_known = |run: &&Run| truth.scenario.has_history || run.by != Starter::OtherCommand;
+    let last_run = truth
+        .last_run_ended_by(now)
+        .filter(|run| is_known(run) && !is_restored);
     // upgrading.md: if a host of 0.2.2 "is shut down, its job's end uses up a try", like a failure.
     if let Some(run) = last_run
         .filter(|run| !truth.is_oldest_version(run.host) && !truth.is_oldest_version(sent.host))
@@ -174,9 +178,7 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
 /// A host may have run the job by the time that a person pastes the command.
 fn check_advised_runs(truth: &Truth<'_>, verdict: &mut Verdict) {
     // operating.md: for an interval, the command runs the job for "the moment of the run".
-    let is_advised = |run: &&&crate::simulation::fleet::log::Run| {
-        run.by == Starter::Advice && !truth.job.is_interval
-    };
+    let is_advised = |run: &&&Run| run.by == Starter::Advice && !truth.job.is_interval;
     for run in truth.runs.iter().filter(is_advised) {
         let now = run.life.start;
         let mut earlier = truth
