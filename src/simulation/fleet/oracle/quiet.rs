@@ -144,6 +144,7 @@ fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
     let mut messages = Vec::from_iter(sent.iter().map(|it| it.at));
     messages.dedup();
     let causes = truth.scenario.events.len()
+        + truth.commands("resolve").count()
         + truth
             .log
             .runs

@@ -57,7 +57,14 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     if !truth.has_begun(due, truth.scenario.end) && is_replaced_unseen(truth, due) {
         return;
     }
-    // An edit during an outage has reached the store neither by a declaration nor by a start.
+    // upgrading.md: 0.2.2 "takes dblock resolve for a success", and so records no gap for a due time that was left open.
+    let next_success = truth.successes().find(|run| run.life.end > due.at);
+    if let Some(run) = next_success.filter(|run| truth.is_oldest_version(run.host))
+        && (truth.commands("resolve")).any(|it| (due.at..run.life.end).contains(&it.at))
+    {
+        return;
+    }
+    // schedules.md: you have to "let the store know" of a new time. In an outage, neither a declaration nor a start does.
     let is_unknown = truth.has_undeclared_edit(due.at) && truth.has_outage_in(due.at..due.at);
     if is_unknown && !truth.has_begun(due, truth.scenario.end) {
         return;

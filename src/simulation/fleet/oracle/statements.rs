@@ -117,7 +117,9 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
                 && !truth.is_ahead_of_time(run)
         })
     };
-    let has_lost_one = truth.dues.iter().any(|due| due.at < now && is_lost(due));
+    // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends." The store then expects the job again.
+    let has_lost_one =
+        truth.removed_at() < now || truth.dues.iter().any(|due| due.at < now && is_lost(due));
     // schedules.md: a job that you "move to a later time becomes overdue too, unless you let the store know".
     let is_undeclared = truth
         .edits()
