@@ -19,6 +19,10 @@ impl OutageMail {
     /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.
     pub(super) fn role_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailRole> {
         let due = due?;
+        // A shutdown in the middle of an outage does not show that it is over.
+        if matches!(refusal, Refusal::Interrupted(_)) {
+            return None;
+        }
         if !matches!(refusal, Refusal::Failed(error) if error.is_outage()) {
             self.reset();
             return None;

@@ -35,7 +35,9 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
         let of_cause = truth
             .mails
             .iter()
-            .filter(|(_, start)| !start.has_run && cause.start <= start.life.start);
+            .filter(|(_, start)| !start.has_run && cause.start <= start.life.start)
+            // A mismatch is a cause of its own.
+            .filter(|(mail, _)| !mail.text.contains("MISMATCH"));
         // A host measures the day by its own clock.
         let day = ALMOST_A_DAY - truth.clock_error(cause.end);
         if let Some(mail) = second_in_a_day(truth.log, of_cause.map(|(mail, _)| *mail), &cause, day)
@@ -104,7 +106,8 @@ fn second_in_a_day<'a>(
             .chain(&log.recipient_failures)
             .chain(log.blocks.iter().map(|it| &it.life));
         let has_changed = others.any(|other| {
-            other != cause && (span.contains(&other.start) || span.contains(&other.end))
+            other != cause
+                && (span.contains(&other.start) || (span.start..=span.end).contains(&other.end))
         }) || (log.commands.iter())
             .any(|it| it.name == "retire" && span.contains(&it.at))
             || log.restores.iter().any(|it| span.contains(&it.end))

@@ -261,23 +261,33 @@ impl<'a> Truth<'a> {
             let began = start.life.start;
             !self.is_forgotten(began, now) && !self.has_outage_in(began..began + 1)
         };
-        let has_start = |due: &&DueTime| {
-            self.starts
-                .iter()
-                .any(|it| it.due == due.at && it.by != Starter::OtherCommand && is_known(it))
+        let has_start = |due: &DueTime| {
+            let mut starts = self.starts.iter();
+            starts.any(|it| it.due == due.at && it.by != Starter::OtherCommand && is_known(it))
         };
-        let past = Vec::from_iter(self.dues.iter().filter(|due| due.at < now).map(has_start));
-        // Not in the manual of 0.2.3: two due times whose starts the store lacks, with one between, cannot be told
-        // from a scheduler that starts the job too rarely.
+        // `resolve` may leave the same record as a start.
+        let has_record = |due: &DueTime| {
+            let mut resolutions = self.commands("resolve");
+            has_start(due) || resolutions.any(|it| (due.at..due.next).contains(&it.at))
+        };
+        // dblock-status(1): a MISMATCH is a job that "is started at times that do not match its --every".
+        let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
+        self.clock_error(now) > 0
+            || self.has_two_gaps(now, has_start)
+            || self.has_two_gaps(now, has_record)
+            || self.starts.iter().filter(is_late).count() > 1
+    }
+
+    /// Not in the manual of 0.2.3: two due times whose starts the store lacks, with one between, cannot be told
+    /// from a scheduler that starts the job too rarely.
+    fn has_two_gaps(&self, now: i64, is_recorded: impl Fn(&DueTime) -> bool) -> bool {
+        let past = self.dues.iter().filter(|due| due.at < now);
+        let past = Vec::from_iter(past.map(|due| is_recorded(due)));
         // The journal has six due times that had a start.
         let starts = Vec::from_iter((0..past.len()).filter(|at| past[*at]));
         let oldest = starts.len().checked_sub(6).map_or(0, |at| starts[at]);
-        let has_two_gaps = past[oldest..]
-            .windows(3)
-            .any(|dues| dues == [false, true, false]);
-        // dblock-status(1): a MISMATCH is a job that "is started at times that do not match its --every".
-        let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
-        self.clock_error(now) > 0 || has_two_gaps || self.starts.iter().filter(is_late).count() > 1
+        let mut triples = past[oldest..].windows(3);
+        triples.any(|dues| dues == [false, true, false])
     }
 
     /// Returns whether trouble with the earlier steps of a script has put a start off beyond its grace.
