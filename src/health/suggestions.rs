@@ -132,7 +132,7 @@ impl<'a> Rerun<'a> {
         let mut effect = self.circumstances.join(", ");
         // Without them a job may do something else, succeed, and so end its incident.
         if command.is_some() && facts.schedule.is_some() {
-            effect += "; first set any variables that its crontab sets";
+            effect += "; first set any variables that the job needs";
         }
         let diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),

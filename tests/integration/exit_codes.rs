@@ -240,7 +240,7 @@ fn likely_mistakes_are_answered_with_the_right_command() {
     let printed = run.run().code(64).stderr_text().to_owned();
     assert!(!printed.contains("put --"), "{printed}");
     let alone = configured().run().code(64).stdout("");
-    alone.says(&["dblock run --key", "dblock status", "dblock force-release"]);
+    alone.says(&["dblock run --key", "dblock status", "dblock alert"]);
 }
 
 #[test]
