@@ -14,7 +14,7 @@ use crate::crontab::read::locked::{Locked, runs_job};
 use crate::crontab::read::scheduled::scheduled;
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
-use crate::crontab::write::exit_status::{Cause, Obstacle, WrongStatus, wrong_status};
+use crate::crontab::write::exit_status::{Assumption, Cause, Obstacle, WrongStatus, wrong_status};
 use crate::schedule::Preference;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,21 +80,7 @@ fn describe(wrong: &WrongStatus) -> String {
         ),
     };
     let remedy = match &wrong.entry {
-        Ok(entry) => {
-            let mut remedy = String::new();
-            if wrong.needs_on_success {
-                remedy += "a hook ends after 10 s and may fail unnoticed, so a request that does any \
-                           work has to stay as it is; \
-                           once every host has dblock 0.2.4 or newer, ";
-            }
-            if let Cause::Handled { job, .. } = &wrong.cause {
-                remedy += &format!("unless {job} is only a check that may fail, ");
-            }
-            if entry.contains("***") {
-                remedy += "with each secret and its quotes copied in place of ***, ";
-            }
-            remedy + "write instead:"
-        }
+        Ok(entry) => introduction_of_entry(wrong, entry),
         Err(Obstacle::FailsUnderPipefail(program)) => format!(
             "with pipefail, {program} could make a good run fail, so keep the key, remove any \
              --success-exit that was meant for {program}, and use a file in place of the pipe: \
@@ -112,6 +98,27 @@ fn describe(wrong: &WrongStatus) -> String {
         }
     };
     format!("{finding}; {remedy}")
+}
+
+/// Returns the words before the entry to write instead. They begin with the cases in which it would do harm.
+fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
+    let exceptions = wrong.assumptions.iter().map(|assumption| match assumption {
+        Assumption::OnlyReports(program) => {
+            format!("if {program} does any work whose failure matters")
+        }
+        Assumption::IsNoCheck(program) => format!("if {program} is only a check that may fail"),
+    });
+    let mut text = Vec::from_iter(exceptions).join(", or ");
+    if !text.is_empty() {
+        text = format!("leave the entry as it is {text}; otherwise, ");
+    }
+    if wrong.needs_on_success {
+        text += "once every host has dblock 0.2.4 or newer, and if 10 s are enough for the ping, ";
+    }
+    if entry.contains("***") {
+        text += "with each secret and its quotes copied in place of ***, ";
+    }
+    text + "write instead:"
 }
 
 /// Returns what to do if only the user knows which program is the job.

@@ -144,7 +144,7 @@ fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
     matches!(steps, [.., before, last] if std::ptr::eq(before, test) && last.is_one_of("true :"))
 }
 
-fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+pub(in crate::crontab) fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     // Laravel and Crunz, Magento, Yii, Symfony, TYPO3 and CodeIgniter.
     const TASKS: &str =
         "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";

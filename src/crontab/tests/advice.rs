@@ -30,6 +30,7 @@ const REPLACEMENTS: &str = r#"
     pg_dump db || mail ops             => -- /bin/sh -c 'pg_dump db || { s=$?; mail ops; exit $s; }'
     JOB || echo no | mail ops          => -- /bin/sh -c 'JOB || { s=$?; echo no | mail ops; exit $s; }'
     JOB; [ $? = 0 ] || mail ops        => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || mail ops; exit $s'
+    borgmatic && wget -qO- https://a   => --on-success 'wget -qO- https://a' -- borgmatic
     rsync a b && curl https://a        => --on-success 'curl https://a' -- rsync a b
     pg_dumpall >/b/d && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'pg_dumpall >/b/d'
     JOB >log || tail log | mail ops    => -- /bin/sh -c 'JOB >log || { s=$?; tail log | mail ops; exit $s; }'
@@ -205,11 +206,8 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         git diff --quiet || git commit -am x   => is the job, keep
         /opt/check; [ $? = 0 ] && JOB          => is the job, keep
         /opt/check; if [ $? = 1 ]; then a; fi  => is the job, keep
-        JOB || mail ops                        => unless job is only a check
         /opt/healthy || service app restart    => is the job, keep
         /opt/healthy || { echo down; reboot; } => is the job, keep
-        pg_isready && curl https://a/run       => for a mere ping
-        borgmatic && wget -qO- https://a       => for a mere ping
         JOB && curl https://a/x.php || echo no => if job fails, dblock sees
         JOB; [ $? = 0 ] && curl https://a/x.php => is the job, keep
         /opt/check && curl https://a/cron.php  => for a mere ping
@@ -224,6 +222,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         rsync a b || [ $? -eq 24 ]             =>
         date; curl https://a/cron.php          =>
         date >>log && curl https://a/cron.php  =>
+        php artisan schedule:run && curl u     => every host has dblock 0.2.4
         JOB && ls *.bak | xargs rm             =>
         JOB && wget -q https://a/data.csv      =>
         JOB && curl https://a >>data.csv       =>
@@ -267,6 +266,53 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
     }
+}
+
+/// dblock cannot tell a ping from a request that is the job, nor a job from a check.
+#[test]
+fn advice_names_each_case_in_which_its_entry_would_do_harm() {
+    const WORK: &str = "if curl does any work whose failure matters";
+    const CHECK: &str = "if job is only a check that may fail";
+    for (command, exceptions) in [
+        ("JOB && curl https://a/run", &[WORK][..]),
+        ("pg_isready -h db -p 5432 && curl https://a/run", &[WORK]),
+        ("systemctl is-active app && curl https://a/run", &[WORK]),
+        (". /etc/env; JOB && curl $URL", &[WORK]),
+        ("JOB; curl https://a/run", &[WORK]),
+        ("JOB; curl https://a/run; date", &[WORK]),
+        (
+            "JOB; /opt/next $?",
+            &["if next does any work whose failure matters"],
+        ),
+        ("JOB | ts && curl https://a/run", &[WORK]),
+        ("JOB || curl https://a/restart", &[CHECK]),
+        ("JOB || mail ops", &[CHECK]),
+        ("JOB; [ $? = 0 ] || echo standby", &[CHECK]),
+        ("JOB; [ $? = 1 ] && curl https://a/run", &[WORK, CHECK]),
+        ("JOB; if [ $? = 1 ]; then curl u; fi", &[WORK, CHECK]),
+        ("JOB && curl https://a || curl https://b", &[CHECK, WORK]),
+        ("JOB | gzip >file", &[]),
+        ("JOB; echo done", &[]),
+        ("JOB; /opt/other", &[]),
+        ("JOB &", &[]),
+    ] {
+        let advice = advice_for(&converted_entry(command)).remove(0);
+        let text = advice.note.text;
+        assert!(advice.entry.is_some(), "{command}: {text}");
+        let stated = text.split_once("leave the entry as it is ");
+        let stated = stated.and_then(|(_, rest)| rest.split(';').next());
+        assert_eq!(
+            stated.unwrap_or_default(),
+            exceptions.join(", or "),
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn a_dispatcher_gets_no_second_entry_to_write_instead() {
+    let text = converted_entry("php artisan schedule:run && curl https://a");
+    assert_eq!(advice_for(&text), []);
 }
 
 #[test]

@@ -10,14 +10,16 @@ mod pipefail;
 mod script;
 mod unclear;
 
-pub(in crate::crontab) use self::cause::{Cause, Obstacle};
+pub(in crate::crontab) use self::cause::{Assumption, Cause, Obstacle};
 use self::script::{Context, Script};
 use crate::crontab::host::{CronHost, need_of_shell};
+use crate::crontab::judge::doubts::is_dispatcher;
 use crate::crontab::read::command::{are_plain_words, script_of_conversion};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::shell::{self, quoted, unquoted};
+use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::span_of;
 use crate::masking::without_likely_passwords;
 
@@ -27,6 +29,8 @@ pub(in crate::crontab) struct WrongStatus {
     pub cause: Cause,
     /// The entry that has none of them, with the same key and with its secrets masked.
     pub entry: Result<String, Obstacle>,
+    /// The entry is right only if all of these hold.
+    pub assumptions: Vec<Assumption>,
     pub needs_on_success: bool,
 }
 
@@ -38,6 +42,10 @@ pub(in crate::crontab) fn wrong_status(
 ) -> Option<WrongStatus> {
     // With that option, the user has declared that dblock only starts the job.
     if locked.value("leftovers") == Some("leave") || job.cut.is_some() {
+        return None;
+    }
+    // Until a comment settles it, a dispatcher is advised to use that option. Two entries would conflict.
+    if job.directive.is_none() && is_dispatcher(job, &steps(locked.command)) {
         return None;
     }
     let span = span_of(locked.command);
@@ -61,6 +69,7 @@ pub(in crate::crontab) fn wrong_status(
     Some(WrongStatus {
         cause,
         entry,
+        assumptions: context.assumptions,
         needs_on_success,
     })
 }

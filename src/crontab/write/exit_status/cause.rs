@@ -1,4 +1,4 @@
-//! What can be wrong with the status of a command, and why it may have to stay so.
+//! What can be wrong with the status of a command, what a change assumes, and why there may be none.
 
 /// One reason why the status of a command is not its job's. The names are those of programs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,4 +26,14 @@ pub(in crate::crontab) enum Obstacle {
     Parallel,
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,
+}
+
+/// What the better command takes for granted, although only the user can know it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Assumption {
+    /// A failure of this program stops counting, so it must do no work of its own, like a ping.
+    OnlyReports(String),
+    /// A failure of this program begins to count, although the command reacts to it. So it must be more
+    /// than a check, which may fail on a good day.
+    IsNoCheck(String),
 }

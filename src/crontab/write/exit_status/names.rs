@@ -1,6 +1,6 @@
 //! The names by which a warning calls the parts of a command.
 
-use crate::crontab::judge::roles::position_of_job;
+use crate::crontab::judge::roles::{Role, position_of_job, role_of_step};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
@@ -28,6 +28,13 @@ pub(super) fn first_program(tokens: &[ShellToken]) -> String {
 
 pub(super) fn last_program(tokens: &[ShellToken]) -> String {
     name_of(steps(tokens).last())
+}
+
+/// Returns the last program that may do any work, unlike `echo` or `date`.
+pub(super) fn last_work(tokens: &[ShellToken]) -> Option<String> {
+    let may_work = |step: &ShellStep| role_of_step(step, false) > Role::Incidental;
+    let step = steps(tokens).into_iter().rfind(may_work)?;
+    Some(name_of(Some(&step)))
 }
 
 /// Returns the name of a script, or else of its interpreter. Other arguments may be secrets.

@@ -1,12 +1,11 @@
 //! Walks through one shell script, and makes each construct around its main program keep the status.
 
-use super::cause::{Cause, Obstacle};
+use super::cause::{Assumption, Cause, Obstacle};
 use super::hook;
-use super::names::{first_program, last_program, main_program, name_of_work};
+use super::names::{first_program, last_program, last_work, main_program, name_of_work};
 use super::pipefail::{program_that_would_fail, shell_with_pipefail};
-use super::unclear::{calls_script, may_end_with_job, may_handle_check, tests_before_program};
+use super::unclear::{calls_script, is_conditional, may_handle_check, tests_before_program};
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Parts, Role, position_of_job, role_of_step};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
@@ -27,6 +26,7 @@ pub(super) struct Context<'a> {
     may_add_hook: bool,
     pub cause: Option<Cause>,
     pub obstacle: Option<Obstacle>,
+    pub assumptions: Vec<Assumption>,
     /// The command for `--on-success`.
     pub hook: Option<String>,
 }
@@ -39,6 +39,7 @@ impl<'a> Context<'a> {
             may_add_hook,
             cause: None,
             obstacle: None,
+            assumptions: Vec::new(),
             hook: None,
         }
     }
@@ -125,6 +126,12 @@ impl<'s, 'a> Script<'s, 'a> {
 
     fn give_up(&mut self, obstacle: Obstacle) {
         self.context.obstacle.get_or_insert(obstacle);
+    }
+
+    fn assume(&mut self, assumption: Assumption) {
+        if !self.context.assumptions.contains(&assumption) {
+            self.context.assumptions.push(assumption);
+        }
     }
 
     /// Rewrites the script of `SHELL -c SCRIPT`.
@@ -267,7 +274,7 @@ impl<'s, 'a> Script<'s, 'a> {
                 self.read_kept_status(command.tokens);
             }
             has_read_status |= self.reads_status(command);
-            let has_test = steps(command.tokens).iter().any(is_test);
+            let has_test = is_conditional(command);
             let only_reports = self.reads_status(command) || (has_read_status && has_test);
             // A further job counts too. So does any program at the end, whose failure has always counted.
             let is_further_job = command.role() == Role::Job && !has_test;
@@ -279,6 +286,11 @@ impl<'s, 'a> Script<'s, 'a> {
             if counts {
                 self.and_or(command, &[], job.role(), Position::Within);
                 self.edits.insert(end, format!(" || {variable}=$?"));
+            } else if let Some(program) = last_work(command.tokens) {
+                self.assume(Assumption::OnlyReports(program));
+            }
+            if has_read_status && has_test {
+                self.assume(Assumption::IsNoCheck(name_of_work(job)));
             }
             follows_work = counts;
             (end, separator) = match command.ampersand {
@@ -367,8 +379,9 @@ impl<'s, 'a> Script<'s, 'a> {
         self.handlers(&parts, job.clone(), position);
         if let (Some(first), Some(last)) = (parts.pings.first(), parts.pings.last()) {
             let by = last_program(last.tokens);
+            self.assume(Assumption::OnlyReports(by.clone()));
             self.found(Cause::Ping { job, by });
-            if may_end_with_job(&parts) {
+            if calls_script(parts.pings) {
                 self.give_up(Obstacle::UnclearJob);
             }
             let end = span_of(last.tokens).end;
@@ -404,6 +417,7 @@ impl<'s, 'a> Script<'s, 'a> {
             return;
         }
         let by = last_program(last.tokens);
+        self.assume(Assumption::IsNoCheck(job.clone()));
         self.found(Cause::Handled { job, by });
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
         if !parts.handlers.iter().all(|it| it.runs_on_failure) {

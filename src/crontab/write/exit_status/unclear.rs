@@ -2,7 +2,7 @@
 //! on a good day, so a command that kept its status would report failures that are none.
 
 use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Parts, Role, names_file, role_of_step, writes_file};
+use crate::crontab::judge::roles::{Parts, Role, names_file, role_of_step};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline};
 
@@ -36,26 +36,15 @@ pub(super) fn calls_script(pipelines: &[Pipeline<'_>]) -> bool {
     steps_of(pipelines).any(|step| role_of(&step) == Role::Ping && step.arguments().any(names_file))
 }
 
-/// Returns whether the request after a `&&` may be the job, and no ping.
-pub(super) fn may_end_with_job(parts: &Parts<'_, '_>) -> bool {
-    // As in `pg_isready -h db && curl URL`. Work such as `rsync FROM TO` names more than one thing.
-    let may_only_look = |pipeline: &Pipeline<'_>| {
-        let mut programs = steps(pipeline.tokens).into_iter();
-        pipeline.role() < Role::Job
-            && !writes_file(pipeline.tokens)
-            && programs.all(|step| step.operands().count() <= 1)
-    };
-    calls_script(parts.pings) || (parts.work.iter().all(may_only_look) && !calls_script(parts.work))
-}
-
 /// Returns whether a test among these commands decides whether a program runs, as in
 /// `CHECK; [ $? = 0 ] && JOB`.
 pub(super) fn tests_before_program(commands: &[AndOr<'_>]) -> bool {
-    commands.iter().any(|command| {
-        let is_conditional =
-            steps(command.tokens).iter().any(is_test) || command.tokens[0].text == "case";
-        is_conditional && !only_report(&command.pipelines)
-    })
+    let mut conditional = commands.iter().filter(|command| is_conditional(command));
+    conditional.any(|command| !only_report(&command.pipelines))
+}
+
+pub(super) fn is_conditional(command: &AndOr<'_>) -> bool {
+    steps(command.tokens).iter().any(is_test) || command.tokens[0].text == "case"
 }
 
 fn steps_of<'a>(pipelines: &'a [Pipeline<'_>]) -> impl Iterator<Item = ShellStep> + 'a {
