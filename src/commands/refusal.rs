@@ -197,7 +197,9 @@ impl Refused {
                 None => format!("; see '{}'", on_key("status", key)),
             },
             _ => match rerun_line(key, due, start.details, start.command) {
-                Some(line) => format!("; once that is fixed: {line}"),
+                Some(line) => format!(
+                    "; run this with any variables that the job needs, once that is fixed: {line}"
+                ),
                 None => "; once that is fixed, run its crontab line by hand".to_owned(),
             },
         };

@@ -41,6 +41,16 @@ impl FollowUp {
         }
     }
 
+    /// Returns a command for which a message of one line has no room.
+    pub(super) fn only_on_card(label: &'static str, command: String) -> Self {
+        Self {
+            label,
+            condition: None,
+            step: NextStep::Command(command),
+            effect: None,
+        }
+    }
+
     pub(super) fn with_effect(self, effect: &str) -> Self {
         let effect = Some(plain(effect));
         Self { effect, ..self }
@@ -93,12 +103,7 @@ impl Diagnosis {
 
     /// Adds a command that only a card has room for.
     pub(crate) fn followed_by(self, label: &'static str, command: String) -> Self {
-        self.and(FollowUp {
-            label,
-            condition: None,
-            step: NextStep::Command(command),
-            effect: None,
-        })
+        self.and(FollowUp::only_on_card(label, command))
     }
 
     pub(crate) fn and(mut self, follow_up: FollowUp) -> Self {

@@ -178,10 +178,8 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
         let advice = "if it always starts late, add --grace".to_owned();
         diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(advice, facts.old_host()));
     }
-    if let Some(who) = facts.last_runner()
-        && let Some(command) = suggestions::rerun_command(facts, who)
-    {
-        diagnosis = diagnosis.followed_by("run it", command);
+    if let Some(run) = suggestions::run_untried_job(facts) {
+        diagnosis = diagnosis.and(run);
     }
     let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
     let declare = NextStep::Command(format!(

@@ -50,12 +50,18 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
     Remedy { command, effect }
 }
 
-/// Returns the command that repeats the last run, if `who` had the same command and it is safe
-/// to offer.
-pub(super) fn rerun_command(facts: Facts<'_>, who: &Claimant) -> Option<String> {
-    run_line(facts, who, false)
+/// Goes with each command that repeats a scheduled job. Without the variables of its crontab, a job may do
+/// something else, succeed, and so end its incident.
+const SET_VARIABLES: &str = "first set any variables that the job needs";
+
+/// Returns the step that runs a job for which no host has tried.
+pub(super) fn run_untried_job(facts: Facts<'_>) -> Option<FollowUp> {
+    let command = run_line(facts, facts.last_runner()?, false)?;
+    Some(FollowUp::only_on_card("run it", command).with_effect(SET_VARIABLES))
 }
 
+/// Returns the command that repeats the last run, if `who` had the same command and it is safe
+/// to offer.
 fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
     // The history does not record `--slots`, and a run with another number would turn all
     // others away.
@@ -128,11 +134,10 @@ impl<'a> Rerun<'a> {
         if let Some(step) = step_while_busy(facts) {
             return Diagnosis::new(kind, headline, &step);
         }
-        let command = self.who.and_then(|who| rerun_command(facts, who));
+        let command = self.who.and_then(|who| run_line(facts, who, false));
         let mut effect = self.circumstances.join(", ");
-        // Without them a job may do something else, succeed, and so end its incident.
         if command.is_some() && facts.schedule.is_some() {
-            effect += "; first set any variables that the job needs";
+            effect += &format!("; {SET_VARIABLES}");
         }
         let diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
@@ -150,21 +155,15 @@ impl<'a> Rerun<'a> {
 /// Adds what a person can do once they know how far a job with `--at-most-once` had got.
 fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun: Option<String>) -> Diagnosis {
     let resolve = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
+    let resolve = NextStep::Command(resolve);
     let rerun = match rerun {
         Some(command) => NextStep::Command(command),
         None => NextStep::Sentence("run its crontab line with --trigger manual".to_owned()),
     };
+    let rerun = FollowUp::new("if safe", "if it is safe to run it again", rerun);
     diagnosis
-        .and(FollowUp::new(
-            "if done",
-            "once the work is done",
-            NextStep::Command(resolve),
-        ))
-        .and(FollowUp::new(
-            "if safe",
-            "if it is safe to run it again",
-            rerun,
-        ))
+        .and(FollowUp::new("if done", "once the work is done", resolve))
+        .and(rerun.with_effect(SET_VARIABLES))
 }
 
 /// Returns what to do instead of a new run, if somebody else has the key or is next in line.
