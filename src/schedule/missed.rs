@@ -94,8 +94,10 @@ impl ScheduleState {
         let is_settled = record.is_some_and(DueRecord::is_settled)
             || (self.job.records.was_ever_settled()
                 && self.job.since() > run.started.taken_as_store_time());
+        // A run for a later due time is outside the window anyway.
+        let is_in_window = run.due.taken_as_store_time() <= maintenance.until;
         let first = self.job.due_at();
-        if !is_settled && self.is_maintenance(first, first) {
+        if is_in_window && !is_settled && self.is_maintenance(first, first) {
             self.coverage
                 .set_maintenance(Some(maintenance.after_failure(first)));
         }

@@ -128,18 +128,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
     let is_blocked_without_end = page.is("BLOCKED")
         && (truth.has_restore_in(truth.scenario.begin..now) || truth.dues.iter().any(is_open))
         && (truth.blocks.iter()).any(|it| !it.is_announced && it.life.contains(&now));
-    // jobs.md: a job that is removed and not retired "is reported as NOT TRIED".
-    let is_unretired = truth.removed_at() < now
-        && !truth
-            .commands("retire")
-            .any(|it| it.at < now && !truth.is_forgotten(it.at, now));
-    // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends."
-    let is_unretired = is_unretired
-        || truth
-            .last_run_ended_by(now)
-            .is_some_and(|run| run.life.end > truth.removed_at());
     if is_reminder
-        || is_unretired
+        || truth.is_removed_but_expected(now)
         || is_undeclared
         || is_blocked_without_end
         || is_broken(truth, page)
@@ -158,8 +148,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
         });
         let has_succeeded = truth
             .successes()
-            .any(|run| (restore.end..=now).contains(&run.life.end));
-        if !truth.is_settled_in(restore.end..now) || (is_left_open && !has_succeeded) {
+            .any(|run| (restore.end..now).contains(&run.life.end));
+        if !truth.is_settled_in(restore.end..now - 1) || (is_left_open && !has_succeeded) {
             let has_seen_it = lost.is_some_and(|run| truth.knows_of_loss(page.host, run, now));
             // Not in the manual of 0.2.3: the store does not keep when an overdue job got new times, so the next
             // of them counts as missed even if it lies before the edit.

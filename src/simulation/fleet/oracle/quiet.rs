@@ -37,7 +37,9 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             .iter()
             .filter(|(_, start)| !start.has_run && cause.start <= start.life.start)
             // A mismatch is a cause of its own.
-            .filter(|(mail, _)| !mail.text.contains("MISMATCH"));
+            .filter(|(mail, _)| {
+                !(mail.text.contains("MISMATCH") && truth.may_have_mismatch(mail.at))
+            });
         // A host measures the day by its own clock.
         let day = ALMOST_A_DAY - truth.clock_error(cause.end);
         if let Some(mail) = second_in_a_day(truth.log, of_cause.map(|(mail, _)| *mail), &cause, day)
@@ -78,8 +80,10 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
             is_shared || (!is_usual && (run.due == start.due || overlap(&run.life, &since)))
         });
     let is_too_late = (truth.job.wait).is_some_and(|wait| start.life.start > start.due + wait);
+    // A lost reply holds up a step of a script, and so may cost a later one its run.
+    let was_held_up = truth.log.lost_replies.iter().any(|at| since.contains(at));
     has_odd_run
-        || (is_too_late && !truth.log.lost_replies.is_empty())
+        || (is_too_late && was_held_up)
         || truth.has_outage_in(since.clone())
         || truth
             .log

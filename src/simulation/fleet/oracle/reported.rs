@@ -112,7 +112,12 @@ fn is_replaced_unseen(truth: &Truth<'_>, due: &DueTime) -> bool {
     let mut rounds = truth.log.rounds.iter().map(|round| round.at);
     let look = rounds.find(|at| *at > due.at + due.grace);
     let look = look.unwrap_or(truth.scenario.end);
-    truth.edits().any(|at| (due.at..look).contains(&at)) && !truth.has_undeclared_edit(look)
+    let is_running_anew = |edited: i64| {
+        let run = truth.run_at(look);
+        run.is_some_and(|run| run.by == Starter::Cron && run.life.start >= edited)
+    };
+    let mut edits = truth.edits().filter(|at| (due.at..look).contains(at));
+    edits.any(|at| !truth.has_undeclared_edit(look) || is_running_anew(at))
 }
 
 /// Without an alert line, a host that sees a run fail or lost has to say so.

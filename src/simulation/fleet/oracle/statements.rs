@@ -117,9 +117,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
                 && !truth.is_ahead_of_time(run)
         })
     };
-    // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends." The store then expects the job again.
-    let has_lost_one =
-        truth.removed_at() < now || truth.dues.iter().any(|due| due.at < now && is_lost(due));
+    let has_lost_one = truth.is_removed_but_expected(now)
+        || truth.dues.iter().any(|due| due.at < now && is_lost(due));
     // schedules.md: a job that you "move to a later time becomes overdue too, unless you let the store know".
     let is_undeclared = truth
         .edits()
@@ -168,6 +167,10 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
     else {
         return false;
     };
+    // schedules.md: a job that you "move to a later time becomes overdue too, unless you let the store know".
+    if sent.is("NOT TRIED") && truth.has_undeclared_edit(sent.at) {
+        return false;
+    }
     let last_run = truth.last_run_ended_by(sent.at);
     last_run.is_some_and(|run| {
         // operating.md: without the memory of an alert line, dblock "cannot know of the restore".

@@ -91,6 +91,17 @@ impl<'a> Truth<'a> {
             .map_or(NEVER, |(at, _)| *at)
     }
 
+    /// Returns whether the store still expects a job whose line is gone.
+    pub(super) fn is_removed_but_expected(&self, now: i64) -> bool {
+        // jobs.md: a job that is removed and not retired "is reported as NOT TRIED".
+        let mut retirements = self.commands("retire");
+        let is_retired = retirements.any(|it| it.at < now && !self.is_forgotten(it.at, now));
+        // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends."
+        let last_run = self.last_run_ended_by(now);
+        self.removed_at() < now
+            && (!is_retired || last_run.is_some_and(|run| run.life.end > self.removed_at()))
+    }
+
     /// Returns whether a run has done the work of a due time.
     pub(super) fn covers(&self, run: &Run, due: &DueTime) -> bool {
         // dblock-run(1): "A run that takes longer than the period also counts for the due times that
