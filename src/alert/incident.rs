@@ -120,7 +120,13 @@ impl Incident<'_> {
         let is_unknown = facts.rows.is_empty() && past.last.is_none() && past.success.is_none();
         let has_lost_schedule =
             facts.schedule.is_none() && (self.entry.had_schedule() || is_unknown);
-        has_lost_schedule || past.is_retired() || facts.resolution().is_some()
+        has_lost_schedule || past.is_retired() || self.resolution_since().is_some()
+    }
+
+    /// Returns who has resolved the job since the last message, and why.
+    fn resolution_since(&self) -> Option<String> {
+        let (at, by_whom) = self.facts.resolution()?;
+        (at >= self.entry.sent_at()).then_some(by_whom)
     }
 
     fn notify(&mut self, problem: Problem) {
@@ -217,11 +223,10 @@ impl Incident<'_> {
         }
         self.entry.close();
         let sent_at = self.entry.sent_at();
-        let resolution = self.facts.resolution().filter(|(at, _)| *at >= sent_at);
         self.notifications.push(Notification::Recovered {
             from,
             success: self.facts.success().filter(|run| run.at >= sent_at),
-            resolution: resolution.map(|(_, by_whom)| by_whom),
+            resolution: self.resolution_since(),
         });
     }
 

@@ -18,9 +18,12 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
         return;
     }
     let mut row = ScheduleRow::after_run(rows, entry, now);
-    row.set_times(due.period(), due.cron_expression());
     let (coverage, gap) = state.coverage_after(entry, due, stored.token());
     state.job.finish_run(entry, due);
+    if !state.job.was_declared_during(entry) {
+        row.set_times(due.period(), due.cron_expression());
+        state.job.records.follow_line_of(due);
+    }
     if let Some(gap) = gap {
         state.job.records.add_gap(gap);
     }
@@ -113,7 +116,12 @@ impl ScheduledJob {
         } else if uses_up_a_try(entry, due) {
             records.use_up_try();
         }
-        records.follow_line_of(due);
+    }
+
+    /// Returns whether the job has got new times since a run was started, so that its line is outdated.
+    fn was_declared_during(&self, run: &Entry) -> bool {
+        let started = self.now - run.held - run.waited.unwrap_or_default();
+        self.records.declared_since() > Some(started)
     }
 }
 

@@ -9,7 +9,7 @@ use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::identity;
 use super::state::ScheduleState;
-use crate::lock::rules::Rows;
+use crate::lock::rules::{self, Rows};
 use crate::lock::{Key, Now};
 use crate::records::ScheduleRow;
 use crate::system::moment::StoreTime;
@@ -105,7 +105,8 @@ pub(crate) fn declare(
     let is_known = stored_row.is_some();
     let mut row =
         stored_row.unwrap_or_else(|| last_success::first_row(key, &due_by(job.every.clone()), now));
-    let stored = ScheduleState::from_records(&row, rows, now);
+    let stored =
+        ScheduleState::from_records(&row, rows, now).with_holders(&rules::holders(rows, now));
     let mut records = stored.job.records.clone();
     let mut since = None;
 
@@ -257,6 +258,14 @@ mod tests {
         declare_on(&mut key, "web-1", AT_HALF_PAST, 110);
         assert_eq!(key.state(110).job.due_at(), at(150));
         assert_eq!(key.state(110).job.last_host(), Some("web-1"));
+    }
+
+    #[test]
+    fn a_run_in_progress_does_not_bring_its_old_times_back() {
+        let mut key = TestKey::with_successes(&[60]);
+        declare_on(&mut key, "web-1", "CRON_TZ=UTC 50 * * * *", 125);
+        key.check_out(&fixtures::lease(2, 10), 0, &hourly(120), 130);
+        assert_eq!(key.state(130).job.due_at(), at(170));
     }
 
     #[test]

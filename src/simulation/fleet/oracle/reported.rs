@@ -54,7 +54,8 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     }
     // jobs.md: after a declaration, "the job does not become overdue at its old time". dblock-run(1): "once an
     // edited line has run, its old times raise no alarm".
-    if !truth.has_begun(due, truth.scenario.end) && is_replaced_unseen(truth, due) {
+    let is_lost_in_edit = is_replaced_unseen(truth, due) || is_next_to_undeclared_edit(truth, due);
+    if is_lost_in_edit && !truth.has_begun(due, truth.scenario.end) {
         return;
     }
     // upgrading.md: 0.2.2 "takes dblock resolve for a success", and so records no gap for a due time that was left open.
@@ -62,11 +63,6 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     if let Some(run) = next_success.filter(|run| truth.is_oldest_version(run.host))
         && (truth.commands("resolve")).any(|it| (due.at..run.life.end).contains(&it.at))
     {
-        return;
-    }
-    // schedules.md: you have to "let the store know" of a new time. In an outage, neither a declaration nor a start does.
-    let is_unknown = truth.has_undeclared_edit(due.at) && truth.has_outage_in(due.at..due.at);
-    if is_unknown && !truth.has_begun(due, truth.scenario.end) {
         return;
     }
     // dblock-alert(1): it "reports the first two such gaps at once. It sums up further ones once a day".
@@ -112,12 +108,15 @@ fn is_replaced_unseen(truth: &Truth<'_>, due: &DueTime) -> bool {
     let mut rounds = truth.log.rounds.iter().map(|round| round.at);
     let look = rounds.find(|at| *at > due.at + due.grace);
     let look = look.unwrap_or(truth.scenario.end);
-    let is_running_anew = |edited: i64| {
-        let run = truth.run_at(look);
-        run.is_some_and(|run| run.by == Starter::Cron && run.life.start >= edited)
-    };
-    let mut edits = truth.edits().filter(|at| (due.at..look).contains(at));
-    edits.any(|at| !truth.has_undeclared_edit(look) || is_running_anew(at))
+    truth.edits().any(|at| (due.at..look).contains(&at)) && !truth.has_undeclared_edit(look)
+}
+
+/// Returns whether the declaration of an edit has failed, and this is the last due time before the edit or
+/// the first after it. The store then learns of the edit from a run, and cannot know when it took place.
+fn is_next_to_undeclared_edit(truth: &Truth<'_>, due: &DueTime) -> bool {
+    let mut edits = truth.edits().filter(|at| (due.at..due.next).contains(at));
+    edits.any(|at| truth.has_undeclared_edit(at))
+        || (due.follows_edit && truth.has_undeclared_edit(due.at))
 }
 
 /// Without an alert line, a host that sees a run fail or lost has to say so.

@@ -132,6 +132,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             && (now - truth.job.period / 4..now - MINUTE).contains(&start.life.start)
             && !truth.has_outage_in(start.life.clone())
             && start.life.end - start.life.start > 30 * SECOND
+            // A fast clock may try long before the job is due.
+            && start.life.end >= start.due
     };
     if sent.is_trouble()
         && text.contains("no host has tried")
@@ -217,11 +219,11 @@ fn check_promises_of_blocks(truth: &Truth<'_>, verdict: &mut Verdict) {
         };
         // No prediction holds if something else happens to the job.
         let span = command.at - 2 * truth.job.period..block.life.end + truth.job.delay + 2 * MINUTE;
-        let is_disturbance = |(at, event): &&(i64, Event)| {
-            let is_this_block = *at == command.at && matches!(event, Event::Block { .. });
-            !is_this_block && *at < span.end && !matches!(event, Event::Gc | Event::Declare)
+        let matters = |(at, event): &&(i64, Event)| {
+            *at < span.end && !matches!(event, Event::Gc | Event::Declare)
         };
-        let is_disturbed = truth.scenario.events.iter().any(|it| is_disturbance(&it));
+        // The block itself is one of these events.
+        let is_disturbed = truth.scenario.events.iter().filter(matters).count() > 1;
         let has_run = truth.runs.iter().any(|run| {
             overlap(
                 &(run.life.start..run.life.start),
