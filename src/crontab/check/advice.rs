@@ -14,7 +14,7 @@ use crate::crontab::read::locked::{Locked, runs_job};
 use crate::crontab::read::scheduled::scheduled;
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
-use crate::crontab::write::exit_status::{Assumption, Cause, Obstacle, WrongStatus, wrong_status};
+use crate::crontab::write::exit_status::{Cause, Obstacle, WrongStatus, wrong_status};
 use crate::schedule::Preference;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,9 +74,13 @@ fn describe(wrong: &WrongStatus) -> String {
             "dash takes &> for & and >, and dblock sees the exit status of dash, not of {job} in \
              the background, {HIDDEN}"
         ),
+        Cause::Ping { job, by } if job == by => format!(
+            "dblock sees the exit status of each {by}, so if a later one fails, the finished job \
+             counts as failed and may run again"
+        ),
         Cause::Ping { job, by } => format!(
-            "dblock sees the exit status of {by} too, so if that is a ping and it fails, the finished \
-             {job} counts as failed and may run again"
+            "dblock sees the exit status of {by} too, so if that fails, the finished {job} counts as \
+             failed and may run again"
         ),
     };
     let remedy = match &wrong.entry {
@@ -100,20 +104,23 @@ fn describe(wrong: &WrongStatus) -> String {
     format!("{finding}; {remedy}")
 }
 
-/// Returns the words before the entry to write instead. They begin with the cases in which it would do harm.
+/// Returns the words before the entry to write instead: the conditions without which it would do harm.
 fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
-    let exceptions = wrong.assumptions.iter().map(|assumption| match assumption {
-        Assumption::OnlyReports(program) => {
-            format!("if {program} does any work whose failure matters")
-        }
-        Assumption::IsNoCheck(program) => format!("if {program} is only a check that may fail"),
-    });
-    let mut text = Vec::from_iter(exceptions).join(", or ");
-    if !text.is_empty() {
-        text = format!("leave the entry as it is {text}; otherwise, ");
+    let mut conditions = Vec::new();
+    if wrong.assumptions.has_no_check {
+        conditions.push("no part of the command fails in a good run".to_owned());
     }
+    match &wrong.assumptions.only_report[..] {
+        [] => {}
+        [one] => conditions.push(format!("{one} is only a ping or a message")),
+        [others @ .., last] => conditions.push(format!(
+            "{} and {last} are only pings or messages",
+            others.join(", ")
+        )),
+    }
+    let mut text = format!("if {}, ", conditions.join(", and "));
     if wrong.needs_on_success {
-        text += "once every host has dblock 0.2.4 or newer, and if 10 s are enough for the ping, ";
+        text += "use a hook, which ends after 10 s; once every host has dblock 0.2.4 or newer, ";
     }
     if entry.contains("***") {
         text += "with each secret and its quotes copied in place of ***, ";

@@ -2,7 +2,7 @@
 
 use super::doubts::{FILTERS, is_test};
 use crate::crontab::read::command::{is_built_in, is_preparation};
-use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
 
@@ -28,7 +28,7 @@ impl Command<'_> {
             }
             CommandKind::Simple | CommandKind::Compound => {
                 let writes_file = writes_file(self.tokens);
-                let steps = steps(self.tokens);
+                let steps = steps(captured(self.tokens).as_deref().unwrap_or(self.tokens));
                 highest(steps.iter().map(|step| role_of_step(step, writes_file)))
             }
         }
@@ -56,7 +56,7 @@ impl Pipeline<'_> {
         matches!(&steps(self.tokens)[..], [step] if step.is_one_of(programs))
     }
 
-    fn is_ping(&self) -> bool {
+    pub(in crate::crontab) fn is_ping(&self) -> bool {
         let is_simple =
             matches!(&self.commands[..], [only] if matches!(only.kind, CommandKind::Simple));
         is_simple && self.role() == Role::Ping
@@ -102,9 +102,10 @@ impl<'t> AndOr<'t> {
         let first_handler = (1..rest.len()).find(|&at| rest[at].runs_on_failure);
         let (rest, handlers) = rest.split_at(first_handler.unwrap_or(rest.len()));
         // The first is the work even if it is a request, as in `curl URL/cron.php`.
-        let later = rest.iter().skip(1).rev();
-        let ping_count = later.take_while(|pipeline| pipeline.is_ping()).count();
-        let (work, pings) = rest.split_at(rest.len() - ping_count);
+        let only_reports = |it: &Pipeline<'_>| it.is_ping() || it.is_only("date echo printf");
+        let last_work = rest.iter().rposition(|it| !only_reports(it)).unwrap_or(0);
+        let first_ping = (last_work + 1..rest.len()).find(|&at| rest[at].is_ping());
+        let (work, pings) = rest.split_at(first_ping.unwrap_or(rest.len()));
         Parts {
             preparation,
             work,
@@ -120,6 +121,17 @@ pub(in crate::crontab) fn position_of_job(list: &[AndOr<'_>]) -> Option<usize> {
     let best = highest(roles.iter().copied());
     let position = roles.iter().position(|role| *role == best)?;
     (best > Role::Incidental).then_some(position)
+}
+
+/// Returns the command in `NAME=$(COMMAND 2>&1)`. That keeps all output of a job for a report, whereas other
+/// substitutions only compute a value.
+pub(in crate::crontab) fn captured(tokens: &[ShellToken]) -> Option<Vec<ShellToken>> {
+    let [word] = tokens else { return None };
+    let (_, rest) = word
+        .text
+        .split_once("=$(")
+        .filter(|_| word.is_assignment())?;
+    shell::tokens(rest.strip_suffix("2>&1)")?)
 }
 
 fn highest(roles: impl Iterator<Item = Role>) -> Role {

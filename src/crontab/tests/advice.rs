@@ -38,7 +38,7 @@ const REPLACEMENTS: &str = r#"
     date; dump >>log; date             => -- /bin/sh -c 'date; dump >>log; s=$?; date; exit $s'
     dump; curl https://a/$?            => -- /bin/sh -c 'dump; s=$?; curl https://a/$s; exit $s'
     JOB; echo $?; /opt/other           => -- /bin/sh -c 'JOB; s=$?; echo $s; /opt/other || s=$?; exit $s'
-    dump | gzip >d && ls d* | xargs ln => -- bash -o pipefail -c 'dump | gzip >d && (set +o pipefail; ls d* | xargs ln)'
+    dump | gzip >d && ls d* | xargs ln => -- bash -o pipefail -c 'dump | gzip >d && ls d* | xargs ln'
     JOB | mail -s "head count" ops     => -- bash -o pipefail -c 'JOB | mail -s "head count" ops'
     cd /srv && JOB && curl https://a/$(wc -l <f) => -- /bin/sh -c 'cd /srv && JOB && { curl https://a/$(wc -l <f) || true; }'
     bash -c 'JOB && curl u &>/dev/null' => -- bash -c 'JOB && { curl u &>/dev/null || true; }'
@@ -67,6 +67,20 @@ const REPLACEMENTS: &str = r#"
     JOB && curl https://a || curl https://b => -- /bin/sh -c 'JOB && { curl https://a || true; } || { s=$?; curl https://b; exit $s; }'
     [ $(date +\%u) = 7 ] && JOB && curl https://a => -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { JOB && { curl https://a || true; }; }'
     JOB -pvR -p8080:80 -p/srv | ts        => -- bash -o pipefail -c 'JOB -pvR -p8080:80 -p/srv | ts'
+    /opt/check || exit 0; JOB | ts     => -- bash -o pipefail -c '/opt/check || exit 0; JOB | ts'
+    /opt/check || exit 0; JOB &        => -- /bin/sh -c '/opt/check || exit 0; JOB'
+    /opt/pre || exit 1; JOB; curl u/$? => -- /bin/sh -c '/opt/pre || exit 1; JOB; s=$?; curl u/$s; exit $s'
+    /opt/pre || exit 0; JOB && curl u  => -- /bin/sh -c '/opt/pre || exit 0; JOB && { curl u || true; }'
+    /opt/pre && pg_dump db | psql b    => -- bash -o pipefail -c '/opt/pre && pg_dump db | psql b'
+    /opt/pre; pg_dump db | psql b      => -- bash -o pipefail -c '/opt/pre; s=$?; pg_dump db | psql b || s=$?; exit $s'
+    JOB; /opt/b && curl u/$?           => -- /bin/sh -c 'JOB; s=$?; /opt/b && { curl u/$? || true; } || s=$?; exit $s'
+    JOB &>/dev/null && curl u          => --on-success 'curl u' -- /bin/sh -c 'JOB >/dev/null 2>&1'
+    JOB && curl u && echo done         => --on-success 'curl u && echo done' -- JOB
+    curl u/start && JOB && curl u      => --on-success 'curl u' -- /bin/sh -c '{ curl u/start || true; } && JOB'
+    curl u/start && JOB; curl u/$?     => -- /bin/sh -c '{ curl u/start || true; } && JOB; s=$?; curl u/$s; exit $s'
+    m=$(JOB 2>&1); curl -d "$m" u/$?   => -- /bin/sh -c 'm=$(JOB 2>&1); s=$?; curl -d "$m" u/$s; exit $s'
+    m="$(JOB 2>&1)" || echo "$m"       => -- /bin/sh -c 'm="$(JOB 2>&1)" || { s=$?; echo "$m"; exit $s; }'
+    m=$(JOB 2>&1) && curl -d "$m" u    => -- /bin/sh -c 'm=$(JOB 2>&1) && { curl -d "$m" u || true; }'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -223,7 +237,14 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         date; curl https://a/cron.php          =>
         date >>log && curl https://a/cron.php  =>
         php artisan schedule:run && curl u     => every host has dblock 0.2.4
-        JOB && ls *.bak | xargs rm             =>
+        JOB && ls *.bak | xargs rm             => status of xargs, not of ls
+        if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
+        if JOB; then curl u; else exit 1; fi   =>
+        if /opt/is-primary; then JOB; fi       =>
+        JOB && curl https://a | logger         =>
+        token=$(/opt/login); rsync a b         =>
+        JOB || exit 1; /opt/other              =>
+        JOB; s=$?; rm -f tmp; exit $s          =>
         JOB && wget -q https://a/data.csv      =>
         JOB && curl https://a >>data.csv       =>
         JOB && curl -d "$(cat out)" https://a  =>
@@ -270,42 +291,40 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
 
 /// dblock cannot tell a ping from a request that is the job, nor a job from a check.
 #[test]
-fn advice_names_each_case_in_which_its_entry_would_do_harm() {
-    const WORK: &str = "if curl does any work whose failure matters";
-    const CHECK: &str = "if job is only a check that may fail";
-    for (command, exceptions) in [
-        ("JOB && curl https://a/run", &[WORK][..]),
-        ("pg_isready -h db -p 5432 && curl https://a/run", &[WORK]),
-        ("systemctl is-active app && curl https://a/run", &[WORK]),
-        (". /etc/env; JOB && curl $URL", &[WORK]),
-        ("JOB; curl https://a/run", &[WORK]),
-        ("JOB; curl https://a/run; date", &[WORK]),
-        (
-            "JOB; /opt/next $?",
-            &["if next does any work whose failure matters"],
-        ),
-        ("JOB | ts && curl https://a/run", &[WORK]),
-        ("JOB || curl https://a/restart", &[CHECK]),
-        ("JOB || mail ops", &[CHECK]),
-        ("JOB; [ $? = 0 ] || echo standby", &[CHECK]),
-        ("JOB; [ $? = 1 ] && curl https://a/run", &[WORK, CHECK]),
-        ("JOB; if [ $? = 1 ]; then curl u; fi", &[WORK, CHECK]),
-        ("JOB && curl https://a || curl https://b", &[CHECK, WORK]),
-        ("JOB | gzip >file", &[]),
-        ("JOB; echo done", &[]),
-        ("JOB; /opt/other", &[]),
-        ("JOB &", &[]),
-    ] {
-        let advice = advice_for(&converted_entry(command)).remove(0);
+fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
+    let table = "
+        JOB && curl https://a/run              => curl is PING
+        pg_isready -h db -p 5432 && curl u/run => curl is PING
+        systemctl is-active app && curl u/run  => curl is PING
+        . /etc/env; JOB && curl $URL           => curl is PING
+        curl u/run && curl u/ping              => the second curl is PING
+        JOB && wget -qO- u/purge && curl u     => wget and curl are PINGS
+        curl u/start && JOB && curl u          => the first curl and the second curl are PINGS
+        JOB; curl u/run                        => NO_CHECK, and curl is PING
+        curl u/run; curl u/$?                  => NO_CHECK, and the second curl is PING
+        JOB; /opt/next $?                      => NO_CHECK, and next is PING
+        JOB; echo $? && rsync a b && curl u    => NO_CHECK, and rsync and curl are PINGS
+        JOB | ts && curl u/run                 => NO_CHECK, and curl is PING
+        JOB; [ $? = 1 ] && curl u/run          => NO_CHECK, and curl is PING
+        JOB && curl u/a || curl u/b            => NO_CHECK, and the first curl is PING
+        JOB || curl u/restart                  => NO_CHECK
+        flock -n /l JOB || echo busy           => NO_CHECK
+        /opt/check && JOB; echo done           => NO_CHECK
+        /opt/check && JOB &                    => NO_CHECK
+        /opt/check | mail -E ops               => NO_CHECK
+        JOB; mv a b; echo done                 => NO_CHECK";
+    for (command, conditions) in cases(table) {
+        let conditions = conditions
+            .replace("NO_CHECK", "no part of the command fails in a good run")
+            .replace("PINGS", "only pings or messages")
+            .replace("PING", "only a ping or a message");
+        let advice = advice_for(&converted_entry(&command)).remove(0);
         let text = advice.note.text;
         assert!(advice.entry.is_some(), "{command}: {text}");
-        let stated = text.split_once("leave the entry as it is ");
-        let stated = stated.and_then(|(_, rest)| rest.split(';').next());
-        assert_eq!(
-            stated.unwrap_or_default(),
-            exceptions.join(", or "),
-            "{command}"
-        );
+        let (_, rest) = text
+            .split_once(&format!("; if {conditions}, "))
+            .expect(&text);
+        assert!(!rest.starts_with("and "), "{command}: {text}");
     }
 }
 

@@ -8,9 +8,10 @@ mod hook;
 mod names;
 mod pipefail;
 mod script;
+mod settled;
 mod unclear;
 
-pub(in crate::crontab) use self::cause::{Assumption, Cause, Obstacle};
+pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
 use self::script::{Context, Script};
 use crate::crontab::host::{CronHost, need_of_shell};
 use crate::crontab::judge::doubts::is_dispatcher;
@@ -29,8 +30,7 @@ pub(in crate::crontab) struct WrongStatus {
     pub cause: Cause,
     /// The entry that has none of them, with the same key and with its secrets masked.
     pub entry: Result<String, Obstacle>,
-    /// The entry is right only if all of these hold.
-    pub assumptions: Vec<Assumption>,
+    pub assumptions: Assumptions,
     pub needs_on_success: bool,
 }
 

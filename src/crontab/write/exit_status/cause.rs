@@ -29,11 +29,10 @@ pub(in crate::crontab) enum Obstacle {
 }
 
 /// What the better command takes for granted, although only the user can know it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::crontab) enum Assumption {
-    /// A failure of this program stops counting, so it must do no work of its own, like a ping.
-    OnlyReports(String),
-    /// A failure of this program begins to count, although the command reacts to it. So it must be more
-    /// than a check, which may fail on a good day.
-    IsNoCheck(String),
+#[derive(Debug, Default)]
+pub(in crate::crontab) struct Assumptions {
+    /// Failures that were hidden begin to count. So none of them may be normal, like that of a check.
+    pub has_no_check: bool,
+    /// The programs whose failures stop counting. They must do no work of their own.
+    pub only_report: Vec<String>,
 }

@@ -1,6 +1,6 @@
 //! The names by which a warning calls the parts of a command.
 
-use crate::crontab::judge::roles::{Role, position_of_job, role_of_step};
+use crate::crontab::judge::roles::{Role, captured, position_of_job, role_of_step};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
@@ -17,7 +17,11 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
         CommandKind::Braces(list) | CommandKind::Subshell(list) => {
             name_of_work(&list[position_of_job(list).unwrap_or(0)])
         }
-        CommandKind::Simple => first_program(command.tokens),
+        CommandKind::Simple => first_program(
+            captured(command.tokens)
+                .as_deref()
+                .unwrap_or(command.tokens),
+        ),
         CommandKind::Compound => format!("the '{}'", command.tokens[0].text),
     }
 }
@@ -30,11 +34,21 @@ pub(super) fn last_program(tokens: &[ShellToken]) -> String {
     name_of(steps(tokens).last())
 }
 
-/// Returns the last program that may do any work, unlike `echo` or `date`.
-pub(super) fn last_work(tokens: &[ShellToken]) -> Option<String> {
-    let may_work = |step: &ShellStep| role_of_step(step, false) > Role::Incidental;
-    let step = steps(tokens).into_iter().rfind(may_work)?;
-    Some(name_of(Some(&step)))
+/// Returns the programs in a part of a script that may do any work, unlike `echo` or `date`. One that the
+/// script has several times is numbered.
+pub(super) fn names_of_work(part: &[ShellToken], script: &[ShellToken]) -> Vec<String> {
+    const ORDINALS: [&str; 4] = ["first", "second", "third", "fourth"];
+    let (part, all) = (steps(part), steps(script));
+    let work = (part.iter()).filter(|step| role_of_step(step, false) > Role::Incidental);
+    Vec::from_iter(work.map(|step| {
+        let name = name_of(Some(step));
+        let namesakes = Vec::from_iter(all.iter().filter(|it| name_of(Some(it)) == name));
+        let place = (namesakes.iter()).position(|it| it.words[0].span == step.words[0].span);
+        match place.and_then(|at| ORDINALS.get(at)) {
+            Some(ordinal) if namesakes.len() > 1 => format!("the {ordinal} {name}"),
+            _ => name,
+        }
+    }))
 }
 
 /// Returns the name of a script, or else of its interpreter. Other arguments may be secrets.

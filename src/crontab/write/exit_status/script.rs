@@ -1,12 +1,19 @@
 //! Walks through one shell script, and makes each construct around its main program keep the status.
 
-use super::cause::{Assumption, Cause, Obstacle};
+use std::ops::Range;
+
+use super::cause::{Assumptions, Cause, Obstacle};
 use super::hook;
-use super::names::{first_program, last_program, last_work, main_program, name_of_work};
+use super::names::{first_program, last_program, main_program, name_of_work, names_of_work};
 use super::pipefail::{program_that_would_fail, shell_with_pipefail};
-use super::unclear::{calls_script, is_conditional, may_handle_check, tests_before_program};
+use super::settled::{
+    TESTS, ignores_all_failures, position_of_job_after_guards, sets_status_itself,
+};
+use super::unclear::{
+    calls_script, is_conditional, logs_ping, may_handle_check, reports_on_job, tests_before_program,
+};
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::roles::{Parts, Role, position_of_job, role_of_step};
+use crate::crontab::judge::roles::{Parts, Role, role_of_step};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
 use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
@@ -17,8 +24,6 @@ use crate::masking::without_likely_passwords;
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
 
-const TESTS: &str = "test [ [[";
-
 /// What all scripts of one entry share, and what has been found in them.
 pub(super) struct Context<'a> {
     job: &'a JobLine<'a>,
@@ -26,7 +31,7 @@ pub(super) struct Context<'a> {
     may_add_hook: bool,
     pub cause: Option<Cause>,
     pub obstacle: Option<Obstacle>,
-    pub assumptions: Vec<Assumption>,
+    pub assumptions: Assumptions,
     /// The command for `--on-success`.
     pub hook: Option<String>,
 }
@@ -39,7 +44,7 @@ impl<'a> Context<'a> {
             may_add_hook,
             cause: None,
             obstacle: None,
-            assumptions: Vec::new(),
+            assumptions: Assumptions::default(),
             hook: None,
         }
     }
@@ -121,6 +126,7 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     fn found(&mut self, cause: Cause) {
+        self.context.assumptions.has_no_check |= !matches!(cause, Cause::Ping { .. });
         self.context.cause.get_or_insert(cause);
     }
 
@@ -128,10 +134,11 @@ impl<'s, 'a> Script<'s, 'a> {
         self.context.obstacle.get_or_insert(obstacle);
     }
 
-    fn assume(&mut self, assumption: Assumption) {
-        if !self.context.assumptions.contains(&assumption) {
-            self.context.assumptions.push(assumption);
-        }
+    /// Notes that the failure of these commands no longer counts.
+    fn stop_counting(&mut self, commands: &[ShellToken]) {
+        let script = shell::tokens(self.text).unwrap_or_default();
+        let names = names_of_work(commands, &script);
+        self.context.assumptions.only_report.extend(names);
     }
 
     /// Rewrites the script of `SHELL -c SCRIPT`.
@@ -210,13 +217,20 @@ impl<'s, 'a> Script<'s, 'a> {
 
     /// Rewrites commands that are separated by `;` or `&`.
     fn list(&mut self, list: &[AndOr<'_>], position: Position) {
-        let Some(main) = position_of_job(list) else {
+        if let Some(last) = list.last().filter(|it| reports_on_job(it)) {
+            self.found(Cause::Handled {
+                job: first_program(last.tokens),
+                by: "the 'if'".to_owned(),
+            });
+            self.give_up(Obstacle::UnclearJob);
+        }
+        let Some(main) = position_of_job_after_guards(list) else {
             return;
         };
         let (before, job, later) = (&list[..main], &list[main], &list[main + 1..]);
         let Some(last) = later.last() else {
             self.background(job);
-            return self.and_or(job, before, job.role(), position);
+            return self.and_or(job, before, position);
         };
         if ignores_all_failures(last) {
             return;
@@ -233,7 +247,7 @@ impl<'s, 'a> Script<'s, 'a> {
             }
             return;
         }
-        self.and_or(job, before, job.role(), Position::Within);
+        self.and_or(job, before, Position::Within);
         if !self.has_errexit && !sets_status_itself(&list[main..]) {
             self.found(Cause::Replaced {
                 job: name_of_work(job),
@@ -257,8 +271,9 @@ impl<'s, 'a> Script<'s, 'a> {
             || later.first().is_some_and(|next| self.reads_status(next))
     }
 
+    /// Returns whether a command reads the status of the one before it, and not of a part of its own.
     fn reads_status(&self, command: &AndOr<'_>) -> bool {
-        self.text[span_of(command.tokens)].contains("$?")
+        self.text[span_of(command.pipelines[0].tokens)].contains("$?")
     }
 
     /// Turns `JOB; LATER` into `JOB; s=$?; LATER; exit $s`.
@@ -284,13 +299,10 @@ impl<'s, 'a> Script<'s, 'a> {
                 (is_further_job || is_last_program) && !only_reports && command.ampersand.is_none();
             end = span_of(command.tokens).end;
             if counts {
-                self.and_or(command, &[], job.role(), Position::Within);
+                self.and_or(command, &[], Position::Within);
                 self.edits.insert(end, format!(" || {variable}=$?"));
-            } else if let Some(program) = last_work(command.tokens) {
-                self.assume(Assumption::OnlyReports(program));
-            }
-            if has_read_status && has_test {
-                self.assume(Assumption::IsNoCheck(name_of_work(job)));
+            } else if at + 1 == later.len() && command.ampersand.is_none() {
+                self.stop_counting(command.tokens);
             }
             follows_work = counts;
             (end, separator) = match command.ampersand {
@@ -355,48 +367,74 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     /// Rewrites pipelines that are joined by `&&` and `||`, and follow the commands `before`.
-    /// `main_role` is that of the main program of their list.
-    fn and_or(
-        &mut self,
-        and_or: &AndOr<'_>,
-        before: &[AndOr<'_>],
-        main_role: Role,
-        position: Position,
-    ) {
+    fn and_or(&mut self, and_or: &AndOr<'_>, before: &[AndOr<'_>], position: Position) {
         let parts = and_or.parts();
         let ends_with_work = parts.pings.is_empty() && parts.handlers.is_empty();
         for (at, pipeline) in parts.work.iter().enumerate() {
             let is_last = ends_with_work && at + 1 == parts.work.len();
-            let follows_job = at > 0 || self.context.cause.is_some();
-            if follows_job && pipeline.role() < main_role && pipeline.commands.len() > 1 {
-                self.exempt_from_pipefail(pipeline);
-            } else {
+            // The pipe in `JOB && curl URL | logger` hides only the status of a ping, as it should.
+            if at == 0 || !logs_ping(pipeline) {
                 self.pipeline(pipeline, position.of_part(is_last));
             }
         }
+        self.ping_before_job(parts.work);
         let job = name_of_work(and_or);
         // A failure that is hidden is the graver cause, so it is found first.
         self.handlers(&parts, job.clone(), position);
-        if let (Some(first), Some(last)) = (parts.pings.first(), parts.pings.last()) {
-            let by = last_program(last.tokens);
-            self.assume(Assumption::OnlyReports(by.clone()));
-            self.found(Cause::Ping { job, by });
-            if calls_script(parts.pings) {
-                self.give_up(Obstacle::UnclearJob);
-            }
-            let end = span_of(last.tokens).end;
-            if position == Position::EndOfJob
-                && self.context.may_add_hook
-                && hook::can_replace_pings(&parts, before, &self.shell)
-                && let Some(work) = parts.work.last()
-            {
-                let cut = self.edits.cut(self.text, span_of(work.tokens).end..end);
-                self.context.hook = Some(cut.trim_start_matches([' ', '\t', '&']).to_owned());
-            } else {
-                self.edits.insert(span_of(first.tokens).start, "{ ");
-                self.edits.insert(end, " || true; }");
-            }
+        self.pings(&parts, job, before, position);
+    }
+
+    /// Keeps the job from depending on the request in `curl URL/start && JOB`. That may also be a check,
+    /// so it is taken for a ping only if another one follows the job.
+    fn ping_before_job(&mut self, work: &[Pipeline<'_>]) {
+        let [first, .., last] = work else { return };
+        if !first.is_ping() || calls_script(&work[..1]) {
+            return;
         }
+        let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();
+        let is_ping = |step: &ShellStep| role_of_step(step, false) == Role::Ping;
+        if last.role() > Role::Ping && steps(&rest).iter().any(is_ping) {
+            self.stop_counting(first.tokens);
+            self.ignore_failure(span_of(first.tokens));
+        }
+    }
+
+    /// Moves the pings of `JOB && curl URL` into a hook, or else ignores their status.
+    fn pings(
+        &mut self,
+        parts: &Parts<'_, '_>,
+        job: String,
+        before: &[AndOr<'_>],
+        position: Position,
+    ) {
+        let (Some(work), Some(first), Some(last)) =
+            (parts.work.last(), parts.pings.first(), parts.pings.last())
+        else {
+            return;
+        };
+        let by = first_program(first.tokens);
+        self.found(Cause::Ping { job, by });
+        for ping in parts.pings {
+            self.stop_counting(ping.tokens);
+        }
+        if calls_script(parts.pings) {
+            self.give_up(Obstacle::UnclearJob);
+        }
+        let span = span_of(first.tokens).start..span_of(last.tokens).end;
+        if position == Position::EndOfJob
+            && self.context.may_add_hook
+            && hook::can_replace_pings(parts, before, &self.shell)
+        {
+            self.context.hook = Some(self.edits.cut(self.text, span.clone()));
+            self.edits.replace(span_of(work.tokens).end..span.start, "");
+        } else {
+            self.ignore_failure(span);
+        }
+    }
+
+    fn ignore_failure(&mut self, span: Range<usize>) {
+        self.edits.insert(span.start, "{ ");
+        self.edits.insert(span.end, " || true; }");
     }
 
     /// Turns `JOB || HANDLER` into `JOB || { s=$?; HANDLER; exit $s; }`.
@@ -417,7 +455,6 @@ impl<'s, 'a> Script<'s, 'a> {
             return;
         }
         let by = last_program(last.tokens);
-        self.assume(Assumption::IsNoCheck(job.clone()));
         self.found(Cause::Handled { job, by });
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
         if !parts.handlers.iter().all(|it| it.runs_on_failure) {
@@ -431,15 +468,6 @@ impl<'s, 'a> Script<'s, 'a> {
         self.read_kept_status(first.tokens);
         let closing = format!("; {}; }}", self.exit(position));
         self.edits.insert(span_of(last.tokens).end, closing);
-    }
-
-    /// Keeps the status of a pipe that only tidies up, such as `ls *.old | xargs rm`, as it has been.
-    fn exempt_from_pipefail(&mut self, pipeline: &Pipeline<'_>) {
-        if self.needs_pipefail {
-            let span = span_of(pipeline.tokens);
-            self.edits.insert(span.start, "(set +o pipefail; ");
-            self.edits.insert(span.end, ")");
-        }
     }
 
     fn pipeline(&mut self, pipeline: &Pipeline<'_>, position: Position) {
@@ -501,17 +529,4 @@ impl<'s, 'a> Script<'s, 'a> {
             self.give_up(Obstacle::TooIntricate);
         }
     }
-}
-
-/// Returns whether the last command of a list declares that no failure counts.
-fn ignores_all_failures(last: &AndOr<'_>) -> bool {
-    let words = Vec::from_iter(last.tokens.iter().map(|token| &*token.text));
-    matches!(&last.pipelines[..], [only] if only.is_only("true :")) || words == ["exit", "0"]
-}
-
-/// Returns whether a list that begins with the job calls `exit`, or ends in a test such as `[ $? -le 1 ]`.
-fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
-    let exits = |it: &AndOr<'_>| steps(it.tokens).iter().any(|step| step.is_one_of("exit"));
-    let is_one_test = |it: &AndOr<'_>| matches!(&it.pipelines[..], [only] if only.is_only(TESTS));
-    list.iter().any(exits) || list.last().is_some_and(is_one_test)
 }

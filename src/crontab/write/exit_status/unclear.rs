@@ -27,8 +27,27 @@ fn is_chain(work: &[Pipeline<'_>]) -> bool {
 /// Returns whether handlers do nothing but say that something has failed. Any other may be the job, as
 /// in `/opt/healthy || service app restart`.
 fn only_report(handlers: &[Pipeline<'_>]) -> bool {
-    let reports = |step: ShellStep| role_of(&step) <= Role::Ping || step.is_one_of(MESSENGERS);
-    steps_of(handlers).all(reports) && !calls_script(handlers)
+    steps_of(handlers).all(|step| reports(&step)) && !calls_script(handlers)
+}
+
+fn reports(step: &ShellStep) -> bool {
+    role_of(step) <= Role::Ping || step.is_one_of(MESSENGERS)
+}
+
+pub(super) fn logs_ping(pipeline: &Pipeline<'_>) -> bool {
+    pipeline.commands[0].role() == Role::Ping && only_report(std::slice::from_ref(pipeline))
+}
+
+/// Returns whether a command is `if JOB; then …; fi` with nothing but messages in its branches.
+pub(super) fn reports_on_job(command: &AndOr<'_>) -> bool {
+    let mut steps = steps(command.tokens).into_iter();
+    let Some(mut condition) = steps.next().filter(|_| command.tokens[0].text == "if") else {
+        return false;
+    };
+    // Elsewhere, any condition counts as a test.
+    condition.is_condition = false;
+    role_of(&condition) == Role::Job
+        && steps.all(|step| reports(&step) && !step.is_one_of("exit false"))
 }
 
 /// Returns whether a request has a URL such as `…/cron.php`, which may well do work.
