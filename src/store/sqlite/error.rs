@@ -28,10 +28,12 @@ pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
     }
 }
 
+const REPLACE_FILE: &str = "when no job runs, move it away with its -wal and -shm files; dblock starts a \
+     new one, without the blocks, schedules and history, so declare your jobs again";
+
 pub(super) fn broken(path: &Path, what: &str) -> StoreError {
     StoreError::Schema(format!(
-        "the lock file {} {what}; when no job runs, move it away with its -wal and -shm \
-         files, and dblock starts a new one, without the blocks, schedules and history",
+        "the lock file {} {what}; {REPLACE_FILE}",
         path.display()
     ))
 }
@@ -95,8 +97,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
                  to {file}* and the directory"
         )),
         Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
-            "{file} is not a dblock lock file; check the path or, if it was one, move it away \
-             with its -wal and -shm files when no job runs"
+            "{file} is not a dblock lock file; check the path or, if it was one: {REPLACE_FILE}"
         )),
         Some(ErrorCode::DatabaseCorrupt) => broken(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
