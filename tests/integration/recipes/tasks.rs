@@ -187,7 +187,8 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     let waiter = host.call(INVOICES).start();
     wait::until("the host to wait", || {
         let status = host.call("dblock status invoices").run();
-        wait::check(status.text().contains("waiting"), status.text().to_owned())
+        let has_waiter = status.text().contains("\n  waiting ");
+        wait::check(has_waiter, status.text().to_owned())
     });
     let home = administrator();
     let copy = host
