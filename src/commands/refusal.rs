@@ -198,7 +198,7 @@ impl Refused {
             },
             _ => match rerun_line(key, due, start.details, start.command) {
                 Some(line) => format!(
-                    "; run this with any variables that the job needs, once that is fixed: {line}"
+                    "; export any variables that the job needs, and run this once that is fixed: {line}"
                 ),
                 None => "; once that is fixed, run its crontab line by hand".to_owned(),
             },

@@ -52,7 +52,7 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
 
 /// Goes with each command that repeats a scheduled job. Without the variables of its crontab, a job may do
 /// something else, succeed, and so end its incident.
-const SET_VARIABLES: &str = "first set any variables that the job needs";
+const SET_VARIABLES: &str = "first export any variables that the job needs";
 
 /// Returns the step that runs a job for which no host has tried.
 pub(super) fn run_untried_job(facts: Facts<'_>) -> Option<FollowUp> {

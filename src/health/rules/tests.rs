@@ -234,7 +234,7 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: db-1 starts next
         daily, ok 2d, unnoted, died 5h
             HOST DIED: started at <5h> by deploy@web-2, which then died or could not reach the store
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; first set any variables that the job needs)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; first export any variables that the job needs)
         cron, ok 29h
             NOT TRIED: no host has tried since <29h>, or none has reached the store
             check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; if it was renamed or removed: dblock retire k)
@@ -246,7 +246,7 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
         cron, ok 29h, unnoted, failed 5h
             FAILING: the last run failed at <5h> on web-2 (exit 3)
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first set any variables that the job needs)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first export any variables that the job needs)
         cron, ok 29h, failed 5h, no-history
             FAILING: the last run failed at <5h> on web-2 (exit 3)
             run its crontab line by hand (once the cause is fixed)
@@ -261,7 +261,7 @@ fn each_trouble_has_its_word_and_its_step() {
             if nobody has meant to stop it, check whether its caller times it out
         cron, ok 29h, stopped 5h
             FAILING: the last run was interrupted at <5h> on web-2 (exit 3)
-            cd /srv && dblock run --key k --every 'CRON_TZ=UTC 0 2 * * *' --trigger manual -- ./job.sh (as deploy on web-2; first set any variables that the job needs)
+            cd /srv && dblock run --key k --every 'CRON_TZ=UTC 0 2 * * *' --trigger manual -- ./job.sh (as deploy on web-2; first export any variables that the job needs)
         daily, ok 3d, blocked 60h
             BLOCKED: overdue for 2d, blocked for 2d 12h
             ask deploy@web-2 whether the job may run
@@ -276,7 +276,7 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: web-2 must stop within 24s
         daily, ok 3d, refused 2h
             LATE: overdue for 2d, the key was busy at <2h>
-            cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh (as deploy on web-2; first set any variables that the job needs)
+            cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh (as deploy on web-2; first export any variables that the job needs)
         silent 1h
             LATE: no renewal from deploy@web-2 for 21s
             wait: the lease expires in 9s unless it is renewed";

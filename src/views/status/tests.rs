@@ -156,7 +156,7 @@ fn a_card_answers_what_people_ask() {
   due       every 1d; overdue for 1d
   next due  NEXT
   do now    cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh
-            as deploy on web-2, once the cause is fixed; first set any variables that the job needs
+            as deploy on web-2, once the cause is fixed; first export any variables that the job needs
 ";
     let scenario = "daily, ok 2d, failed 1h";
     let failing =

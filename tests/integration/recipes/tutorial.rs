@@ -10,7 +10,7 @@ use crate::support::wait;
 const PAGE: &str = include_str!("../../../docs/tutorial.md");
 
 /// What the page has for the reader's user, host, folder and time zone.
-const PLACEHOLDERS: [&str; 4] = ["ann", "laptop", "UTC", "CRON_TZ="];
+const PLACEHOLDERS: [&str; 4] = ["deploy", "laptop", "UTC", "CRON_TZ="];
 
 struct Window {
     terminal: Terminal,
@@ -63,7 +63,7 @@ impl Window {
 
     /// The page asks the reader to copy the suggested command from the screen.
     fn type_command(&mut self, command: &str) {
-        if !command.starts_with("cd /home/ann") {
+        if !command.starts_with("cd /home/deploy") {
             return self.terminal.line(command);
         }
         let screen = self.screen();

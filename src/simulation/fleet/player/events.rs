@@ -293,7 +293,7 @@ impl Player<'_> {
                     State::Held => drop(store.revoke(
                         &row.grant,
                         &Revocation {
-                            by: "ann@web-1".to_owned(),
+                            by: "deploy@web-1".to_owned(),
                             reason: None,
                         },
                     )?),
