@@ -138,7 +138,7 @@ fn wait_for_expiry(store: &TestStore) {
 }
 
 fn an_expired_lease_is_not_revived(store: &TestStore) {
-    let owner = acquire(store, "k", "1s");
+    let owner = acquire(store, "k", "4s");
     wait_for_expiry(store);
     let expired = store.row("k");
     let renew = by_hand(store, "renew", &owner).args(["--ttl", "10s"]);
@@ -213,7 +213,7 @@ fn status_of_free_and_held_keys(store: &TestStore) {
 }
 
 fn acquire_waits_for_an_expiry(store: &TestStore) {
-    acquire(store, "k", "1s");
+    acquire(store, "k", "4s");
     let output = store
         .dblock()
         .args(["acquire", "--key", "k", "--wait", "20s"])
@@ -244,7 +244,7 @@ fn timing_check_by_hand(store: &TestStore) {
         .code(77)
         .one_line(&["\"k\"", "free"]);
 
-    let owner = acquire(store, "k", "1s");
+    let owner = acquire(store, "k", "4s");
     wait_for_expiry(store);
     by_hand(store, "check", &owner)
         .run()
@@ -279,7 +279,7 @@ fn status_shows_what_is_wanted(store: &TestStore) {
     for key in ["tenant-1-report", "tenant-2-report", "tenant-2-mail", "a*b"] {
         acquire(store, key, "60s");
     }
-    acquire(store, "expired", "1s");
+    acquire(store, "expired", "4s");
     wait::until("the lease to expire", || {
         let status = store.dblock().args(["status", "expired"]).run();
         let text = status.text().to_owned();
