@@ -56,6 +56,11 @@ impl Pipeline<'_> {
         matches!(&steps(self.tokens)[..], [step] if step.is_one_of(programs))
     }
 
+    /// Returns whether it is a ping, or only prints something.
+    pub(in crate::crontab) fn is_message(&self) -> bool {
+        self.is_ping() || self.is_only("date echo printf")
+    }
+
     pub(in crate::crontab) fn is_ping(&self) -> bool {
         let is_simple =
             matches!(&self.commands[..], [only] if matches!(only.kind, CommandKind::Simple));
@@ -102,8 +107,7 @@ impl<'t> AndOr<'t> {
         let first_handler = (1..rest.len()).find(|&at| rest[at].runs_on_failure);
         let (rest, handlers) = rest.split_at(first_handler.unwrap_or(rest.len()));
         // The first is the work even if it is a request, as in `curl URL/cron.php`.
-        let only_reports = |it: &Pipeline<'_>| it.is_ping() || it.is_only("date echo printf");
-        let last_work = rest.iter().rposition(|it| !only_reports(it)).unwrap_or(0);
+        let last_work = rest.iter().rposition(|it| !it.is_message()).unwrap_or(0);
         let first_ping = (last_work + 1..rest.len()).find(|&at| rest[at].is_ping());
         let (work, pings) = rest.split_at(first_ping.unwrap_or(rest.len()));
         Parts {

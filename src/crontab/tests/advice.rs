@@ -81,6 +81,13 @@ const REPLACEMENTS: &str = r#"
     m=$(JOB 2>&1); curl -d "$m" u/$?   => -- /bin/sh -c 'm=$(JOB 2>&1); s=$?; curl -d "$m" u/$s; exit $s'
     m="$(JOB 2>&1)" || echo "$m"       => -- /bin/sh -c 'm="$(JOB 2>&1)" || { s=$?; echo "$m"; exit $s; }'
     m=$(JOB 2>&1) && curl -d "$m" u    => -- /bin/sh -c 'm=$(JOB 2>&1) && { curl -d "$m" u || true; }'
+    JOB >log; grep -q OK log           => -- /bin/sh -c 'JOB >log; s=$?; grep -q OK log || s=$?; exit $s'
+    JOB; echo $?; cmp a b              => -- /bin/sh -c 'JOB; s=$?; echo $s; cmp a b || s=$?; exit $s'
+    JOB; test -s out                   => -- /bin/sh -c 'JOB; s=$?; test -s out || s=$?; exit $s'
+    JOB; . ./more.sh                   => -- /bin/sh -c 'JOB; s=$?; . ./more.sh || s=$?; exit $s'
+    dump | gzip >d || exit 1; scp d b: => -- bash -o pipefail -c 'dump | gzip >d || exit 1; scp d b:'
+    rsync a b; /opt/notify $?          => -- /bin/sh -c 'rsync a b; s=$?; /opt/notify $s; exit $s'
+    s=1; JOB; echo $((s))              => -- /bin/sh -c 's=1; JOB; rc=$?; echo $((s)); exit $rc'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -326,6 +333,13 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             .expect(&text);
         assert!(!rest.starts_with("and "), "{command}: {text}");
     }
+}
+
+#[test]
+fn no_entry_moves_an_echo_to_a_shell_that_prints_something_else() {
+    let text = converted_entry(r#"(echo "Subject: a\n"; JOB) | sendmail ops"#);
+    let advice = advice_for(&text).remove(0);
+    assert_eq!(advice.entry, None, "{text}");
 }
 
 #[test]

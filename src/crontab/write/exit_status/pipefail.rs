@@ -44,6 +44,12 @@ pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
     Some(culprit.program().to_owned())
 }
 
+/// Returns whether a script may give `echo` a sequence such as `\n`, which dash expands and bash does not.
+pub(super) fn needs_echo_of_dash(script: &str) -> bool {
+    let mut escaped = script.split('\\').skip(1);
+    script.contains("echo") && escaped.any(|rest| rest.starts_with(char::is_alphanumeric))
+}
+
 fn would_fail(step: &ShellStep) -> bool {
     let has_argument = |fits: fn(&str) -> bool| step.arguments().any(fits);
     match step.program() {

@@ -5,12 +5,14 @@ use std::ops::Range;
 use super::cause::{Assumptions, Cause, Obstacle};
 use super::hook;
 use super::names::{first_program, last_program, main_program, name_of_work, names_of_work};
-use super::pipefail::{program_that_would_fail, shell_with_pipefail};
+use super::pipefail::{needs_echo_of_dash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
-    TESTS, ignores_all_failures, position_of_job_after_guards, sets_status_itself,
+    TESTS, ignores_all_failures, position_of_reported_job, reads_status, sets_status_itself,
+    split_off_guards,
 };
 use super::unclear::{
-    calls_script, is_conditional, logs_ping, may_handle_check, reports_on_job, tests_before_program,
+    calls_script, is_clearly_the_job, is_conditional, logs_ping, may_handle_check, reports_on_job,
+    tests_before_program,
 };
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
@@ -86,7 +88,9 @@ impl<'s, 'a> Script<'s, 'a> {
     fn new(text: &'s str, context: &'s mut Context<'a>, depth: usize) -> Self {
         let is_free = |name: &&str| {
             let uses = [format!("${name}"), format!("${{{name}")];
+            let mut words = text.split([' ', '\t', ';', '&', '|', '(']);
             !uses.iter().any(|form| text.contains(form))
+                && !words.any(|word| word.starts_with(&format!("{name}=")))
         };
         Self {
             variable: ["s", "rc"]
@@ -173,6 +177,9 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         inner.list(&list, position);
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
+        if needs_pipefail && is_dash && needs_echo_of_dash(text) {
+            self.give_up(Obstacle::TooIntricate);
+        }
 
         let written = &self.text[call.script.span.clone()];
         let mut word = written.to_owned();
@@ -224,7 +231,11 @@ impl<'s, 'a> Script<'s, 'a> {
             });
             self.give_up(Obstacle::UnclearJob);
         }
-        let Some(main) = position_of_job_after_guards(list) else {
+        let (guards, rest) = split_off_guards(list);
+        if !guards.is_empty() {
+            self.list(guards, Position::Within);
+        }
+        let Some(main) = position_of_reported_job(rest).map(|at| guards.len() + at) else {
             return;
         };
         let (before, job, later) = (&list[..main], &list[main], &list[main + 1..]);
@@ -255,25 +266,12 @@ impl<'s, 'a> Script<'s, 'a> {
             });
             if job.parts().is_guarded()
                 || tests_before_program(later)
-                || !self.is_clearly_the_job(job, later)
+                || !is_clearly_the_job(job, later)
             {
                 self.give_up(Obstacle::UnclearJob);
             }
             self.keep_status_until_end(job, later, position);
         }
-    }
-
-    /// Returns whether the main program of a list stands out from the later ones. `rm -f old; rsync …`
-    /// and `rsync …; rm -f old` look alike.
-    fn is_clearly_the_job(&self, job: &AndOr<'_>, later: &[AndOr<'_>]) -> bool {
-        job.role() == Role::Job
-            || later.iter().all(|it| it.role() == Role::Incidental)
-            || later.first().is_some_and(|next| self.reads_status(next))
-    }
-
-    /// Returns whether a command reads the status of the one before it, and not of a part of its own.
-    fn reads_status(&self, command: &AndOr<'_>) -> bool {
-        self.text[span_of(command.pipelines[0].tokens)].contains("$?")
     }
 
     /// Turns `JOB; LATER` into `JOB; s=$?; LATER; exit $s`.
@@ -288,13 +286,16 @@ impl<'s, 'a> Script<'s, 'a> {
             if follows_work {
                 self.read_kept_status(command.tokens);
             }
-            has_read_status |= self.reads_status(command);
+            has_read_status |= reads_status(command);
             let has_test = is_conditional(command);
-            let only_reports = self.reads_status(command) || (has_read_status && has_test);
-            // A further job counts too. So does any program at the end, whose failure has always counted.
+            let tests_status =
+                has_read_status && has_test && self.text[span_of(command.tokens)].contains('$');
+            let only_reports = reads_status(command) || tests_status;
+            // A further job counts too. So does whatever stands at the end, whose failure has always counted.
             let is_further_job = command.role() == Role::Job && !has_test;
-            let does_work = command.role() > Role::Ping || calls_script(&command.pipelines);
-            let is_last_program = at + 1 == later.len() && does_work;
+            let is_message = command.pipelines.iter().all(Pipeline::is_message);
+            let is_last_program =
+                at + 1 == later.len() && (!is_message || calls_script(&command.pipelines));
             let counts =
                 (is_further_job || is_last_program) && !only_reports && command.ampersand.is_none();
             end = span_of(command.tokens).end;

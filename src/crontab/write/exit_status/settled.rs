@@ -6,15 +6,28 @@ use crate::crontab::read::syntax::AndOr;
 
 pub(super) const TESTS: &str = "test [ [[";
 
-/// Returns the position of the main program. The `exit` in `CHECK || exit 0; JOB` settles only the status
-/// of the check, so the work after it counts as a list of its own.
-pub(super) fn position_of_job_after_guards(list: &[AndOr<'_>]) -> Option<usize> {
+/// Splits a list before the work that follows its last `exit`. The one in `CHECK || exit 0; JOB` settles only
+/// the status of the check.
+pub(super) fn split_off_guards<'a, 't>(
+    list: &'a [AndOr<'t>],
+) -> (&'a [AndOr<'t>], &'a [AndOr<'t>]) {
     let last_work = list
         .iter()
         .rposition(|it| it.role() > Role::Ping && !exits(it));
-    let guards = list[..last_work.unwrap_or(0)].iter().rposition(exits);
-    let start = guards.map_or(0, |last| last + 1);
-    Some(start + position_of_job(&list[start..])?)
+    let last_guard = list[..last_work.unwrap_or(0)].iter().rposition(exits);
+    list.split_at(last_guard.map_or(0, |at| at + 1))
+}
+
+/// Returns the position of the main program. A command that reads `$?` shows that it comes before.
+pub(super) fn position_of_reported_job(list: &[AndOr<'_>]) -> Option<usize> {
+    let report = list.iter().position(reads_status).unwrap_or(list.len());
+    position_of_job(&list[..report]).or_else(|| position_of_job(list))
+}
+
+/// Returns whether a command reads the status of the one before it, and not of a part of its own.
+pub(super) fn reads_status(command: &AndOr<'_>) -> bool {
+    let mut words = command.pipelines[0].tokens.iter();
+    words.any(|word| word.text.contains("$?"))
 }
 
 fn exits(command: &AndOr<'_>) -> bool {
@@ -32,5 +45,6 @@ pub(super) fn ignores_all_failures(last: &AndOr<'_>) -> bool {
 /// Returns whether a list that begins with the job calls `exit`, or ends in a test such as `[ $? -le 1 ]`.
 pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
     let is_one_test = |it: &AndOr<'_>| matches!(&it.pipelines[..], [only] if only.is_only(TESTS));
-    list.iter().any(exits) || list.last().is_some_and(is_one_test)
+    list.iter().any(exits)
+        || (list.iter().any(reads_status) && list.last().is_some_and(is_one_test))
 }

@@ -1,6 +1,7 @@
 //! The structures in which dblock cannot tell the job from a check that precedes it. A check may fail
 //! on a good day, so a command that kept its status would report failures that are none.
 
+use super::settled::reads_status;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Parts, Role, names_file, role_of_step};
 use crate::crontab::read::steps::{ShellStep, steps};
@@ -53,6 +54,14 @@ pub(super) fn reports_on_job(command: &AndOr<'_>) -> bool {
 /// Returns whether a request has a URL such as `…/cron.php`, which may well do work.
 pub(super) fn calls_script(pipelines: &[Pipeline<'_>]) -> bool {
     steps_of(pipelines).any(|step| role_of(&step) == Role::Ping && step.arguments().any(names_file))
+}
+
+/// Returns whether the main program of a list stands out from the later ones. `rm -f old; rsync …`
+/// and `rsync …; rm -f old` look alike.
+pub(super) fn is_clearly_the_job(job: &AndOr<'_>, later: &[AndOr<'_>]) -> bool {
+    job.role() == Role::Job
+        || later.iter().all(|it| it.role() == Role::Incidental)
+        || later.first().is_some_and(reads_status)
 }
 
 /// Returns whether a test among these commands decides whether a program runs, as in
