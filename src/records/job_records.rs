@@ -198,7 +198,20 @@ impl JobRecords {
             since: since.or(self.declared_since()),
             host: is_only_host.then(|| crc32fast::hash(host.as_bytes())),
             zones,
+            edited: self.edited_at(),
         });
+    }
+
+    /// Returns when a declaration has last replaced the job's times.
+    pub(crate) fn edited_at(&self) -> Option<StoreTime> {
+        self.journal.declared?.edited
+    }
+
+    /// Adds to the declaration that it has replaced the job's times.
+    pub(crate) fn note_edit(&mut self, now: StoreTime) {
+        if let Some(declaration) = &mut self.journal.declared {
+            declaration.edited = Some(now);
+        }
     }
 
     pub(crate) fn set_grace(&mut self, grace: Option<Duration>) {

@@ -265,6 +265,10 @@ impl JobRecords {
         limits_starts: bool,
     ) {
         let mut restarts = self.restarts();
+        // A person's restart causes no warning, and must not replace one that does.
+        if is_manual && restarts.iter().any(|it| it.due == run.due && it.is_limited) {
+            return;
+        }
         restarts.retain(|earlier| earlier.due != run.due);
         restarts.push(Restart {
             due: run.due,

@@ -25,8 +25,8 @@ impl CheckIn {
 
         let holders = rules::holders(rows, now);
         let decision = decide(&state.job, self, &holders);
-        let is_arriving_or_running =
-            self.stage == Stage::Arriving || decision.begins_run(self.stage).is_some();
+        let is_first_call = self.stage == Stage::Arriving && !self.due.admission.has_arrived;
+        let is_arriving_or_running = is_first_call || decision.begins_run(self.stage).is_some();
         let answer = state.record(self.stage, decision, holders);
 
         // A job is expected from its first start on. The exception is a key that has no schedule

@@ -20,7 +20,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     let mut row = ScheduleRow::after_run(rows, entry, now);
     let (coverage, gap) = state.coverage_after(entry, due, stored.token());
     state.job.finish_run(entry, due);
-    if !state.job.was_declared_during(entry) {
+    if !state.job.was_edited_during(entry) {
         row.set_times(due.period(), due.cron_expression());
         state.job.records.follow_line_of(due);
     }
@@ -119,9 +119,9 @@ impl ScheduledJob {
     }
 
     /// Returns whether the job has got new times since a run was started, so that its line is outdated.
-    fn was_declared_during(&self, run: &Entry) -> bool {
+    fn was_edited_during(&self, run: &Entry) -> bool {
         let started = self.now - run.held - run.waited.unwrap_or_default();
-        self.records.declared_since() > Some(started)
+        self.records.edited_at() > Some(started)
     }
 }
 

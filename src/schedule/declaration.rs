@@ -115,6 +115,7 @@ pub(crate) fn declare(
     } else {
         Some((job.every.clone(), now.store_time()))
     };
+    let is_edit = is_known && new_times.is_some();
     if let Some((every, from)) = new_times {
         let due = due_by(every);
         // A job that is overdue stays so.
@@ -131,6 +132,9 @@ pub(crate) fn declare(
         job.zones_checksum(),
         since,
     );
+    if is_edit {
+        records.note_edit(now.store_time());
+    }
     records.set_grace(job.grace);
     records.set_latest_start(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
@@ -262,10 +266,13 @@ mod tests {
 
     #[test]
     fn a_run_in_progress_does_not_bring_its_old_times_back() {
-        let mut key = TestKey::with_successes(&[60]);
-        declare_on(&mut key, "web-1", "CRON_TZ=UTC 50 * * * *", 125);
-        key.check_out(&fixtures::lease(2, 10), 0, &hourly(120), 130);
-        assert_eq!(key.state(130).job.due_at(), at(170));
+        // At the second of these, the job is overdue.
+        for minute in [125, 145] {
+            let mut key = TestKey::with_successes(&[60]);
+            declare_on(&mut key, "web-1", "CRON_TZ=UTC 50 * * * *", minute);
+            key.check_out(&fixtures::lease(2, 28), 0, &hourly(120), 148);
+            assert_eq!(key.state(148).job.due_at(), at(170));
+        }
     }
 
     #[test]

@@ -89,6 +89,9 @@ impl Acquisition {
             let until = self.started + head_start.unwrap_or_default();
             if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
                 // The start arrives again afterwards, as it was.
+                if let Some(start) = &mut self.wanted.due {
+                    start.admission.has_arrived = true;
+                }
                 self.contact.succeeded();
                 self.check_ins.note_remarks(remarks);
                 return self.pause_within_wait(until, NextCall::Acquire);

@@ -116,6 +116,7 @@ fn journal_of_a_job_that_was_only_declared() {
             since: Some(time(1798797600000)),
             host: None,
             zones: None,
+            edited: None,
         }),
         ..Journal::default()
     };
@@ -129,6 +130,20 @@ fn journal_of_a_job_that_was_only_declared() {
     });
     assert_journal(
         [&with_zones, "", "", ""],
+        Journal {
+            declared,
+            ..journal.clone()
+        },
+    );
+
+    // And the moment at which it has replaced the times.
+    let with_edit = text.replace("}}", r#","edited":8}}"#);
+    let declared = journal.declared.map(|it| Declaration {
+        edited: Some(time(8)),
+        ..it
+    });
+    assert_journal(
+        [&with_edit, "", "", ""],
         Journal {
             declared,
             ..journal.clone()
@@ -217,6 +232,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
             since: Some(time(1798711200000)),
             host: None,
             zones: None,
+            edited: None,
         }),
     };
     assert_journal(columns, journal);

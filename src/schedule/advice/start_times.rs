@@ -97,7 +97,12 @@ impl<'a> Advice<'a> {
         };
         // The starts before a change of the times or the zone say nothing about the present ones.
         let is_present_time = self.job.every().due_time_of(first.stamp.at) == first.stamp.at;
-        is_present_time && skips_a_due_time(first, second) && skips_a_due_time(second, third)
+        // What people have run or resolved says nothing about the scheduler.
+        let are_by_people = second.is_intended() && third.is_intended();
+        is_present_time
+            && !are_by_people
+            && skips_a_due_time(first, second)
+            && skips_a_due_time(second, third)
     }
 
     /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains

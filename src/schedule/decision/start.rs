@@ -57,6 +57,8 @@ pub(crate) struct StartIdentity {
 /// What a start learns from the store at its check-ins.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Admission {
+    /// Whether the start has checked in before it left the job to the preferred hosts.
+    pub has_arrived: bool,
     /// How far the host's clock is ahead of the store's, if that could select another due time,
     /// or else 0.
     pub skew: i64,

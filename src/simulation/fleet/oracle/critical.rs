@@ -44,7 +44,9 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
         } else {
             due.at - MINUTE
         };
+        let is_covered = |run: &&Run| run.life.end <= now && truth.covers(run, due);
         !truth.is_settled_in(from - truth.clock_error(now)..now)
+            && !truth.runs.iter().any(is_covered)
     };
     let mut overdue = truth
         .dues
@@ -68,9 +70,11 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             || (truth.notices_restore_in(due.at - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
             // alerts.md: a new diagnosis is "critical; warning for MISMATCH".
             || (truth.may_have_mismatch(now) && has_mismatch(truth, now))
+            // schedules.md: the store goes by the old times until you "let the store know".
+            || (truth.has_undeclared_edit(now) && !truth.has_begun(due, now))
             // jobs.md: a declaration "records the new schedule in the store, so the job does not become
             // overdue at its old time".
-            || truth.dues.iter().any(|it| it.follows_edit && it.at > due.at && it.at - 2 * period < now)
+            || truth.edits().any(|at| (due.at..=now).contains(&at))
     };
     overdue.find(|due| !is_excused(due))?;
     match truth.run_at(now) {
@@ -121,8 +125,6 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
             && (!is_known_success(run) || is_broken(truth, &before_end))
     };
     let is_reminder = page.event == "reminder" && truth.runs.iter().any(was_troubled_lately);
-    // jobs.md: a job that you move "becomes overdue too, unless you let the store know".
-    let is_undeclared = page.is("NOT TRIED") && truth.has_undeclared_edit(now);
     // alerts.md: "A block without --for is a problem", whatever has made the job overdue.
     let is_open = |due: &&DueTime| due.at + due.grace < now && !truth.is_settled_in(due.at..now);
     let is_blocked_without_end = page.is("BLOCKED")
@@ -130,7 +132,8 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
         && (truth.blocks.iter()).any(|it| !it.is_announced && it.life.contains(&now));
     if is_reminder
         || truth.is_removed_but_expected(now)
-        || is_undeclared
+        // jobs.md: a job that you move "becomes overdue too, unless you let the store know".
+        || (page.is("NOT TRIED") && truth.has_undeclared_edit(now))
         || is_blocked_without_end
         || is_broken(truth, page)
         // A run may end in the same millisecond, and after the round.
@@ -149,14 +152,16 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
         let has_succeeded = truth
             .successes()
             .any(|run| (restore.end..now).contains(&run.life.end));
+        // Not in the manual of 0.2.3: the new times of an overdue job count from its last success, even those
+        // that lie before the edit.
+        let is_edited =
+            (truth.edits()).any(|at| lost.is_some_and(|run| run.life.end < at) && at < now);
+        if is_edited && !has_succeeded {
+            return None;
+        }
         if !truth.is_settled_in(restore.end..now - 1) || (is_left_open && !has_succeeded) {
             let has_seen_it = lost.is_some_and(|run| truth.knows_of_loss(page.host, run, now));
-            // Not in the manual of 0.2.3: the store does not keep when an overdue job got new times, so the next
-            // of them counts as missed even if it lies before the edit.
-            let is_edited =
-                (truth.edits()).any(|at| lost.is_some_and(|run| run.life.end < at) && at < now);
-            return (has_seen_it && !is_edited)
-                .then_some("a success that a restore has lost is critical");
+            return has_seen_it.then_some("a success that a restore has lost is critical");
         }
     }
     Some(match truth.run_at(now) {

@@ -100,15 +100,17 @@ fn fault_of_trouble(
         return None;
     }
     if previous.is_recovery() {
-        let has_news = truth.dues.iter().any(|due| {
-            overlap(
-                &(due.at..due.at + due.grace + truth.job.period / 2),
-                &(previous.at..this.at),
-            )
-        }) || truth
-            .starts
-            .iter()
-            .any(|start| overlap(&start.life, &(previous.at..this.at)));
+        let has_news = truth.is_removed_but_expected(this.at)
+            || truth.dues.iter().any(|due| {
+                overlap(
+                    &(due.at..due.at + due.grace + truth.job.period / 2),
+                    &(previous.at..this.at),
+                )
+            })
+            || truth
+                .starts
+                .iter()
+                .any(|start| overlap(&start.life, &(previous.at..this.at)));
         let is_same_round = this.at - previous.at < 10 * MINUTE && this.host != previous.host;
         return (this.event == "reminder"
             || (is_same_round && !has_news)

@@ -123,7 +123,11 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let is_undeclared = truth
         .edits()
         .any(|at| at < now && truth.has_undeclared_edit(at + MINUTE));
-    if sent.event == "missed" && !has_lost_one && !is_restored && !is_undeclared {
+    // Not in the manual of 0.2.3: the new times of an overdue job count from its last success.
+    let was_overdue_at_edit =
+        (truth.edits()).any(|at| at < now && truth.open_incident(at).is_some());
+    let may_be_unknown = is_restored || is_undeclared || was_overdue_at_edit;
+    if sent.event == "missed" && !has_lost_one && !may_be_unknown {
         return Some("a due time with a success is called missed");
     }
     // dblock-status(1): "Either no host has started it, or none could reach the store."
@@ -142,7 +146,11 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     {
         return Some("a job that a host has just tried is called not tried");
     }
-    if sent.is("MISMATCH") && sent.is_trouble() && !truth.may_have_mismatch(now) {
+    // upgrading.md: 0.2.2 "takes dblock resolve for a success", which then has no start that fits it.
+    let is_misled = truth.is_oldest_version(sent.host)
+        && is_restored
+        && truth.commands("resolve").any(|it| it.at < now);
+    if sent.is("MISMATCH") && sent.is_trouble() && !truth.may_have_mismatch(now) && !is_misled {
         return Some("a correct crontab has a mismatch");
     }
     if sent.is("RESTARTED")

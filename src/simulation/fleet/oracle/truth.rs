@@ -111,11 +111,14 @@ impl<'a> Truth<'a> {
         // dblock-run(1): with an interval, dblock "skips the job until half an interval has passed".
         // "Two lines share one run" if their times are close, as an edited line and its former self do.
         let is_edited = |it: &&DueTime| it.follows_edit && (it.at == due.at || it.at == run.due);
-        let may_be_shared = self.job.is_interval || self.dues.iter().any(is_edited);
+        let is_of_other_line = self.dues.iter().all(|it| it.at != run.due);
+        let may_be_shared =
+            self.job.is_interval || is_of_other_line || self.dues.iter().any(is_edited);
         let is_near = |at: i64| (due.at - at).abs() <= self.job.period / 2 + MINUTE;
         // schedules.md: if a run without --every succeeds, "the job is no longer overdue". An interval then
         // counts from its end.
         let is_close = is_near(run.life.start)
+            || (!self.job.is_interval && run.due > due.at && is_near(run.due))
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
         run.end == RunEnd::Succeeded
             && (run.due == due.at || has_ended_in_period || (may_be_shared && is_close))
@@ -188,7 +191,10 @@ impl<'a> Truth<'a> {
         let counts = |at: &i64| {
             let was_tried = self.has_begun(due, *at);
             let is_held_back = self.blocks.iter().any(|block| block.life.contains(at));
+            // dblock-run(1): "Two lines share one run" if their times are close, and so do they a resolution.
+            let is_shared = due.follows_edit && (due.at - self.job.period / 2..due.at).contains(at);
             was_tried
+                || is_shared
                 || (*at >= due.at && (*at > due.at + due.grace || is_held_back || *at >= due.next))
         };
         self.commands("resolve")
@@ -276,16 +282,17 @@ impl<'a> Truth<'a> {
             let mut starts = self.starts.iter();
             starts.any(|it| it.due == due.at && it.by != Starter::OtherCommand && is_known(it))
         };
-        // `resolve` may leave the same record as a start.
-        let has_record = |due: &DueTime| {
+        // `resolve` leaves the same record as a start, for the due time at which it is run or the one before.
+        let has_record = |shift: i64, due: &DueTime| {
             let mut resolutions = self.commands("resolve");
-            has_start(due) || resolutions.any(|it| (due.at..due.next).contains(&it.at))
+            has_start(due) || resolutions.any(|it| (due.at..due.next).contains(&(it.at - shift)))
         };
         // dblock-status(1): a MISMATCH is a job that "is started at times that do not match its --every".
         let is_late = |it: &&&Start| it.life.start <= now && self.is_late_step(it);
         self.clock_error(now) > 0
             || self.has_two_gaps(now, has_start)
-            || self.has_two_gaps(now, has_record)
+            || self.has_two_gaps(now, |due| has_record(0, due))
+            || self.has_two_gaps(now, |due| has_record(self.job.period, due))
             || self.starts.iter().filter(is_late).count() > 1
     }
 
