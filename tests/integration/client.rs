@@ -536,7 +536,7 @@ fn faulty(store: &TestStore<'_>, faults: Vec<Fault>) -> Lock {
 const LATE: Fault = Fault::Delay(Duration::from_millis(1100));
 
 #[test]
-fn late_grant_is_renewed_before_it_is_returned() {
+fn timing_late_grant_is_renewed_before_it_is_returned() {
     let store = TestStore::embedded();
     let lease = held(faulty(&store, vec![LATE]).acquire());
     assert_eq!(store.row("k").renewals, 1);
@@ -544,7 +544,7 @@ fn late_grant_is_renewed_before_it_is_returned() {
 }
 
 #[test]
-fn unconfirmed_lease_is_released() {
+fn timing_unconfirmed_lease_is_released() {
     let store = TestStore::embedded();
     let refused = Fault::Refuse(StoreError::ReadOnly("failover".into()));
     let answer = faulty(&store, vec![LATE, refused]).acquire();

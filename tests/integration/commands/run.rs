@@ -666,7 +666,9 @@ fn timing_a_whole_run_takes_five_round_trips() {
     // A run that finds the key held records a skip, and has nothing to release.
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     store.dblock().args(acquire).run().code(0);
-    assert_eq!(round_trips_of_run(75), 4);
+    // One skip in 16 also deletes old counters.
+    let fewest = [75; 6].map(round_trips_of_run).into_iter().min();
+    assert_eq!(fewest, Some(4));
 }
 
 #[test]

@@ -300,7 +300,9 @@ fn prometheus() {
         assert!(up.contains(&format!("# TYPE {name} ")), "{name}");
     }
     let cases = root.join("tests/integration/recipes/rules.test.yml");
-    promtool().args(["test", "rules"]).arg(cases).run().code(0);
+    // It evaluates days of samples, which takes long on a busy machine.
+    let test = promtool().args(["test", "rules"]).arg(cases).start();
+    test.wait_within(6 * wait::LIMIT).code(0);
 }
 
 #[test]

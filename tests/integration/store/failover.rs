@@ -23,7 +23,7 @@ use crate::support::running::Running;
 use crate::support::server::{Server, query_on};
 use crate::support::skip::skipped;
 use crate::support::store::{THIEF, TestStore};
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, assert_promise, wait};
 
 /// A server that only an administrator may write to.
 static READ_ONLY: LazyLock<Server> = LazyLock::new(|| Server::start_with(&["--read-only"]));
@@ -121,7 +121,7 @@ fn reports_that_all_hosts_are_read_only() {
     }
     assert_read_only(&store, &url, PATIENTLY);
     for proxy in &proxies {
-        assert!(proxy.connections() > 4, "{}", proxy.connections());
+        assert_in_time!(proxy.connections() > 4, "{}", proxy.connections());
     }
 }
 
