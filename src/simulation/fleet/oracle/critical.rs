@@ -130,10 +130,13 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
     let is_blocked_without_end = page.is("BLOCKED")
         && (truth.has_restore_in(truth.scenario.begin..now) || truth.dues.iter().any(is_open))
         && (truth.blocks.iter()).any(|it| !it.is_announced && it.life.contains(&now));
+    let says_overdue = ["NOT TRIED", "BLOCKED", "LATE"]
+        .iter()
+        .any(|it| page.is(it));
     if is_reminder
         || truth.is_removed_but_expected(now)
         // jobs.md: a job that you move "becomes overdue too, unless you let the store know".
-        || (page.is("NOT TRIED") && truth.has_undeclared_edit(now))
+        || (says_overdue && truth.has_undeclared_edit(now))
         || is_blocked_without_end
         || is_broken(truth, page)
         // A run may end in the same millisecond, and after the round.
@@ -237,10 +240,15 @@ fn is_overdue(truth: &Truth<'_>, page: &Notification) -> bool {
                 .resolved_at(due)
                 .is_none_or(|at| at > now || truth.is_forgotten(at, now))
     };
+    // Not in the manual of 0.2.3: a new zone also moves the due time that has had no success yet.
+    let earliest = |due: &DueTime| {
+        let is_moved = truth.edits().any(|at| (due.at..now).contains(&at));
+        due.at - if is_moved { period / 2 } else { 0 }
+    };
     let mut overdue = truth
         .dues
         .iter()
-        .filter(|due| due.at + due.grace < now)
+        .filter(|due| earliest(due) + due.grace < now)
         .filter(is_open);
     let is_excused = |due: &DueTime| {
         // alerts.md: a block with --for gives "info at the beginning and at the end".

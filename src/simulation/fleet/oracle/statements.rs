@@ -138,6 +138,8 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             && start.life.end - start.life.start > 30 * SECOND
             // A fast clock may try long before the job is due.
             && start.life.end >= start.due
+            // Not in the manual of 0.2.3: the new times of an overdue job count from its last success.
+            && !truth.edits().any(|at| (start.life.start..now).contains(&at))
     };
     if sent.is_trouble()
         && text.contains("no host has tried")
