@@ -58,7 +58,7 @@ impl Pipeline<'_> {
 
     /// Returns whether it is a ping, or only prints something.
     pub(in crate::crontab) fn is_message(&self) -> bool {
-        self.is_ping() || self.is_only("date echo printf")
+        self.is_ping() || (self.is_only("date echo printf") && !writes_file(self.tokens))
     }
 
     pub(in crate::crontab) fn is_ping(&self) -> bool {
@@ -90,11 +90,13 @@ impl Parts<'_, '_> {
 }
 
 impl<'t> AndOr<'t> {
+    /// Returns whether the user has declared with `|| true` that a failure does not count.
+    pub(in crate::crontab) fn ignores_failure(&self) -> bool {
+        (self.pipelines.last()).is_some_and(|last| last.runs_on_failure && last.is_only("true :"))
+    }
+
     pub(in crate::crontab) fn role(&self) -> Role {
-        // With `|| true`, the user has declared that a failure does not count.
-        let ignores_failure = (self.pipelines.last())
-            .is_some_and(|last| last.runs_on_failure && last.is_only("true :"));
-        if ignores_failure {
+        if self.ignores_failure() {
             return Role::Incidental;
         }
         highest(self.parts().work.iter().map(Pipeline::role))

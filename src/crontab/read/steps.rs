@@ -118,6 +118,11 @@ const INTERPRETERS: &str = "ash bash dash ksh node perl php python ruby sh zsh";
 const CONDITIONAL: &str = "case elif if until while";
 const RESERVED: &str = "! { } do done else esac fi then";
 
+/// Returns whether a word at the beginning of a command belongs to the shell's grammar.
+pub(in crate::crontab) fn is_reserved(word: &ShellToken) -> bool {
+    is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text)
+}
+
 /// Returns whether a list of words, with spaces between them, has this one.
 pub(in crate::crontab) fn is_among(list: &str, word: &str) -> bool {
     list.split_whitespace().any(|known| known == word)
@@ -259,10 +264,8 @@ pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
 fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
-        let is_reserved = |word: &&ShellToken| {
-            is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text)
-        };
-        let (reserved, words) = words.split_at(words.iter().take_while(is_reserved).count());
+        let reserved = words.iter().take_while(|word| is_reserved(word));
+        let (reserved, words) = words.split_at(reserved.count());
         let words = without_launchers(words);
         match script_of(words) {
             Some(script) if depth < DEPTH_MAX => collect(&script, depth + 1, steps),

@@ -88,6 +88,11 @@ const REPLACEMENTS: &str = r#"
     dump | gzip >d || exit 1; scp d b: => -- bash -o pipefail -c 'dump | gzip >d || exit 1; scp d b:'
     rsync a b; /opt/notify $?          => -- /bin/sh -c 'rsync a b; s=$?; /opt/notify $s; exit $s'
     s=1; JOB; echo $((s))              => -- /bin/sh -c 's=1; JOB; rc=$?; echo $((s)); exit $rc'
+    JOB; rm tmp || true                => -- /bin/sh -c 'JOB; s=$?; rm tmp || true; exit $s'
+    JOB; curl u | logger               => -- /bin/sh -c 'JOB; s=$?; curl u | logger; exit $s'
+    JOB; curl u || logger down         => -- /bin/sh -c 'JOB; s=$?; curl u || logger down; exit $s'
+    JOB; date >stamp                   => -- /bin/sh -c 'JOB; s=$?; date >stamp || s=$?; exit $s'
+    { . ./env; JOB; } && curl u/$ID    => -- /bin/sh -c '{ . ./env; JOB; } && { curl u/$ID || true; }'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -250,6 +255,12 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         if /opt/is-primary; then JOB; fi       =>
         JOB && curl https://a | logger         =>
         token=$(/opt/login); rsync a b         =>
+        JOB; /opt/other; curl u/$?             => into a script
+        JOB; /opt/other || echo failed         => into a script
+        JOB; { /opt/other; date; } >>log       => into a script
+        JOB; exec /opt/other                   => into a script
+        rsync --exclude={a,b} c d | logger     => into a script
+        source ./env; JOB | logger             => into a script
         JOB || exit 1; /opt/other              =>
         JOB; s=$?; rm -f tmp; exit $s          =>
         JOB && wget -q https://a/data.csv      =>

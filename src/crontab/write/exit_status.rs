@@ -5,6 +5,7 @@
 
 mod cause;
 mod hook;
+mod later;
 mod names;
 mod pipefail;
 mod script;

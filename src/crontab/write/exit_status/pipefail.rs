@@ -44,10 +44,20 @@ pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
     Some(culprit.program().to_owned())
 }
 
-/// Returns whether a script may give `echo` a sequence such as `\n`, which dash expands and bash does not.
-pub(super) fn needs_echo_of_dash(script: &str) -> bool {
+/// Returns whether bash may read a script in another way than dash has.
+pub(super) fn differs_in_bash(script: &str) -> bool {
+    // The `echo` of dash expands sequences such as `\n`.
     let mut escaped = script.split('\\').skip(1);
-    script.contains("echo") && escaped.any(|rest| rest.starts_with(char::is_alphanumeric))
+    let has_sequence = escaped.any(|rest| rest.starts_with(char::is_alphanumeric));
+    // As in `{a,b}`, without quotes.
+    let has_alternatives = |word: &ShellToken| {
+        let written = &script[word.span.clone()];
+        written.contains('{') && written.contains(',') && !written.contains(['"', '\''])
+    };
+    let forms_of_bash = ["echo -e", "source ", "RANDOM", "[[ "];
+    (script.contains("echo") && has_sequence)
+        || forms_of_bash.iter().any(|form| script.contains(form))
+        || shell::tokens(script).is_some_and(|words| words.iter().any(has_alternatives))
 }
 
 fn would_fail(step: &ShellStep) -> bool {

@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use super::cause::{Assumptions, Cause, Obstacle};
 use super::hook;
+use super::later::{Fate, can_add_status, fate_of_status};
 use super::names::{first_program, last_program, main_program, name_of_work, names_of_work};
-use super::pipefail::{needs_echo_of_dash, program_that_would_fail, shell_with_pipefail};
+use super::pipefail::{differs_in_bash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
-    TESTS, ignores_all_failures, position_of_reported_job, reads_status, sets_status_itself,
-    split_off_guards,
+    TESTS, ignores_all_failures, position_of_reported_job, sets_status_itself, split_off_guards,
 };
 use super::unclear::{
-    calls_script, is_clearly_the_job, is_conditional, logs_ping, may_handle_check, reports_on_job,
+    calls_script, is_clearly_the_job, logs_ping, may_handle_check, reports_on_job,
     tests_before_program,
 };
 use crate::crontab::host::CronHost;
@@ -177,7 +177,7 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         inner.list(&list, position);
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
-        if needs_pipefail && is_dash && needs_echo_of_dash(text) {
+        if needs_pipefail && is_dash && differs_in_bash(text) {
             self.give_up(Obstacle::TooIntricate);
         }
 
@@ -279,33 +279,21 @@ impl<'s, 'a> Script<'s, 'a> {
         let variable = self.variable;
         let mut end = span_of(job.tokens).end;
         self.edits.insert(end, format!("; {variable}=$?"));
-        let mut follows_work = true;
-        let mut has_read_status = false;
+        self.read_kept_status(later[0].tokens);
         let mut separator = ";";
         for (at, command) in later.iter().enumerate() {
-            if follows_work {
-                self.read_kept_status(command.tokens);
-            }
-            has_read_status |= reads_status(command);
-            let has_test = is_conditional(command);
-            let tests_status =
-                has_read_status && has_test && self.text[span_of(command.tokens)].contains('$');
-            let only_reports = reads_status(command) || tests_status;
-            // A further job counts too. So does whatever stands at the end, whose failure has always counted.
-            let is_further_job = command.role() == Role::Job && !has_test;
-            let is_message = command.pipelines.iter().all(Pipeline::is_message);
-            let is_last_program =
-                at + 1 == later.len() && (!is_message || calls_script(&command.pipelines));
-            let counts =
-                (is_further_job || is_last_program) && !only_reports && command.ampersand.is_none();
             end = span_of(command.tokens).end;
-            if counts {
-                self.and_or(command, &[], Position::Within);
-                self.edits.insert(end, format!(" || {variable}=$?"));
-            } else if at + 1 == later.len() && command.ampersand.is_none() {
-                self.stop_counting(command.tokens);
+            match fate_of_status(later, at) {
+                Fate::Ignored => {}
+                Fate::NoLongerCounts => self.stop_counting(command.tokens),
+                Fate::Counts => {
+                    if !can_add_status(command, &later[at + 1..]) {
+                        self.give_up(Obstacle::TooIntricate);
+                    }
+                    self.and_or(command, &[], Position::Within);
+                    self.edits.insert(end, format!(" || {variable}=$?"));
+                }
             }
-            follows_work = counts;
             (end, separator) = match command.ampersand {
                 Some(ampersand) => (ampersand.span.end, ""),
                 None => (end, ";"),

@@ -27,7 +27,7 @@ fn is_chain(work: &[Pipeline<'_>]) -> bool {
 
 /// Returns whether handlers do nothing but say that something has failed. Any other may be the job, as
 /// in `/opt/healthy || service app restart`.
-fn only_report(handlers: &[Pipeline<'_>]) -> bool {
+pub(super) fn only_report(handlers: &[Pipeline<'_>]) -> bool {
     steps_of(handlers).all(|step| reports(&step)) && !calls_script(handlers)
 }
 

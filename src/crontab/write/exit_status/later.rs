@@ -1,0 +1,50 @@
+//! Whether the failures of the commands after `JOB;` count, once the list exits with the job's status.
+
+use super::settled::reads_status;
+use super::unclear::{calls_script, is_conditional, only_report};
+use crate::crontab::judge::roles::Role;
+use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
+
+pub(super) enum Fate {
+    /// Its failure does not count, and never has.
+    Ignored,
+    /// It is the last command, and only reports.
+    NoLongerCounts,
+    /// It is a further job, or the last command, whose failure has always counted.
+    Counts,
+}
+
+/// `later` are all commands after the job.
+pub(super) fn fate_of_status(later: &[AndOr<'_>], at: usize) -> Fate {
+    let (command, is_last) = (&later[at], at + 1 == later.len());
+    if command.ampersand.is_some() || command.ignores_failure() {
+        return Fate::Ignored;
+    }
+    let has_variable = command.tokens.iter().any(|word| word.text.contains('$'));
+    let tests_status =
+        later[..at].iter().any(reads_status) && is_conditional(command) && has_variable;
+    let only_reports = reads_status(command) || tests_status || is_message(command);
+    let is_job = command.role() == Role::Job && !is_conditional(command);
+    match (only_reports, is_last) {
+        (true, true) => Fate::NoLongerCounts,
+        (false, _) if is_last || is_job => Fate::Counts,
+        _ => Fate::Ignored,
+    }
+}
+
+/// Returns whether a command only prints, or is a ping with messages about it.
+fn is_message(command: &AndOr<'_>) -> bool {
+    let pipelines = &command.pipelines;
+    let begins_with_ping = pipelines[0].commands[0].role() == Role::Ping;
+    (pipelines.iter().all(Pipeline::is_message) && !calls_script(pipelines))
+        || (begins_with_ping && only_report(pipelines))
+}
+
+/// Returns whether `|| s=$?` after a command changes nothing else. It would change the `$?` of the `rest`,
+/// and a group or a handler would have to keep a status of its own.
+pub(super) fn can_add_status(command: &AndOr<'_>, rest: &[AndOr<'_>]) -> bool {
+    let mut parts = command.pipelines.iter().flat_map(|it| &it.commands);
+    parts.all(|part| matches!(part.kind, CommandKind::Simple) && part.tokens[0].text != "exec")
+        && command.parts().handlers.is_empty()
+        && !rest.first().is_some_and(reads_status)
+}
