@@ -202,12 +202,12 @@ impl JobRecords {
         });
     }
 
-    /// Returns when a declaration has last replaced the job's times.
+    /// Returns when a declaration has last replaced the job's times or its grace.
     pub(crate) fn edited_at(&self) -> Option<StoreTime> {
         self.journal.declared?.edited
     }
 
-    /// Adds to the declaration that it has replaced the job's times.
+    /// Adds to the declaration that it has replaced the job's times or its grace.
     pub(crate) fn note_edit(&mut self, now: StoreTime) {
         if let Some(declaration) = &mut self.journal.declared {
             declaration.edited = Some(now);

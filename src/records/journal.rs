@@ -71,7 +71,7 @@ pub(super) struct Declaration {
     /// A checksum of the zones in which cron may read its times. Versions up to 0.2.3 drop it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) zones: Option<u32>,
-    /// When a declaration has last replaced the times of a known job. Versions up to 0.2.3 drop it.
+    /// When a declaration has last replaced the times or the grace of a known job. Versions up to 0.2.3 drop it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) edited: Option<StoreTime>,
 }

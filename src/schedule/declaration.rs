@@ -115,7 +115,7 @@ pub(crate) fn declare(
     } else {
         Some((job.every.clone(), now.store_time()))
     };
-    let is_edit = is_known && new_times.is_some();
+    let is_edit = is_known && (new_times.is_some() || records.grace() != job.grace);
     if let Some((every, from)) = new_times {
         let due = due_by(every);
         // A job that is overdue stays so.
@@ -273,6 +273,16 @@ mod tests {
             key.check_out(&fixtures::lease(2, 28), 0, &hourly(120), 148);
             assert_eq!(key.state(148).job.due_at(), at(170));
         }
+    }
+
+    #[test]
+    fn a_run_in_progress_does_not_bring_its_old_grace_back() {
+        let mut key = TestKey::with_successes(&[60]);
+        let mut patient = job(HOURLY);
+        patient.grace = Some(Duration::from_secs(1800));
+        declare_job(&mut key, "web-1", &patient, 125);
+        key.check_out(&fixtures::lease(2, 10), 0, &hourly(120), 130);
+        assert!(!key.state(210).job.is_overdue());
     }
 
     #[test]
