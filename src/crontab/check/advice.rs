@@ -75,12 +75,12 @@ fn describe(wrong: &WrongStatus) -> String {
              the background, {HIDDEN}"
         ),
         Cause::Ping { job, by } if job == by => format!(
-            "dblock sees the exit status of each {by}, so if a later one fails, the finished job \
-             counts as failed and may run again"
+            "dblock sees the exit status of each {by}, so if a later one fails, the job counts as \
+             failed after its success, and may run again"
         ),
         Cause::Ping { job, by } => format!(
-            "dblock sees the exit status of {by} too, so if that fails, the finished {job} counts as \
-             failed and may run again"
+            "dblock sees the exit status of {by} too, so if that fails, {job} counts as failed \
+             after its success, and may run again"
         ),
     };
     let remedy = match &wrong.entry {

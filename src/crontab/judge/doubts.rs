@@ -141,6 +141,11 @@ fn is_harmless_date_test(test: &ShellStep, has_usual_form: bool) -> bool {
 
 /// Returns whether a test only has its status hidden, as in `job | grep x || true`.
 fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
+    // The entry that dblock suggests for `JOB; grep … || true` ends in `exit $s`.
+    let steps = match steps {
+        [rest @ .., last] if last.is_one_of("exit") => rest,
+        all => all,
+    };
     matches!(steps, [.., before, last] if std::ptr::eq(before, test) && last.is_one_of("true :"))
 }
 

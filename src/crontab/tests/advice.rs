@@ -93,6 +93,7 @@ const REPLACEMENTS: &str = r#"
     JOB; curl u || logger down         => -- /bin/sh -c 'JOB; s=$?; curl u || logger down; exit $s'
     JOB; date >stamp                   => -- /bin/sh -c 'JOB; s=$?; date >stamp || s=$?; exit $s'
     { . ./env; JOB; } && curl u/$ID    => -- /bin/sh -c '{ . ./env; JOB; } && { curl u/$ID || true; }'
+    JOB >log; grep ERROR log || true   => -- /bin/sh -c 'JOB >log; s=$?; grep ERROR log || true; exit $s'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
