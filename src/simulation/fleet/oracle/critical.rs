@@ -53,9 +53,11 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
         .iter()
         .filter(|due| due.at + due.grace + MINUTE < now && truth.is_expected(due, now))
         .filter(is_open);
+    // The store expects an interval's next run a period after whatever has happened last.
+    let since = |due: &DueTime| due.at - if truth.job.is_interval { period } else { 0 };
     let is_excused = |due: &DueTime| {
         // dblock-alert(1): "The due times that the job misses because of the block do not count as trouble."
-        truth.has_maintenance_in(due.at - if truth.job.is_interval { period } else { 0 }..now)
+        truth.has_maintenance_in(since(due)..now)
             // dblock-alert(1): after an outage, a job "gets time to recover: until its next due time and
             // grace, if that is within an hour, or else an hour if its hosts may still be waiting".
             || truth.has_outage_in(now - HOUR - due.grace.min(HOUR) - 10 * MINUTE..now)
@@ -67,7 +69,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             || truth.has_restore_in(due.at - MINUTE..now)
             // Not in the manual of 0.2.3: a restored store does not show when it was restored, nor what ran
             // before that. So "then" counts from a host's first look at it.
-            || (truth.notices_restore_in(due.at - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
+            || (truth.notices_restore_in(since(due) - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
             // alerts.md: a new diagnosis is "critical; warning for MISMATCH".
             || (truth.may_have_mismatch(now) && has_mismatch(truth, now))
             // schedules.md: the store goes by the old times until you "let the store know".
