@@ -80,8 +80,13 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
             is_shared || (!is_usual && (run.due == start.due || overlap(&run.life, &since)))
         });
     let is_too_late = (truth.job.wait).is_some_and(|wait| start.life.start > start.due + wait);
-    // A lost reply holds up a step of a script, and so may cost a later one its run.
-    let was_held_up = truth.log.lost_replies.iter().any(|at| since.contains(at));
+    // A lost reply or a preferred host that is off holds up a step of a script, and may cost a later one its run.
+    let was_held_up = truth.log.lost_replies.iter().any(|at| since.contains(at))
+        || truth
+            .log
+            .downtimes
+            .iter()
+            .any(|it| overlap(&it.life, &since));
     has_odd_run
         || (is_too_late && was_held_up)
         || truth.has_outage_in(since.clone())
