@@ -20,6 +20,9 @@ const WEBHOOKS: [&str; 9] = [
     "healthchecks.io/ping/",
 ];
 
+/// The same for the pings of further monitoring services, some of which run under any host name.
+const LIKELY_PINGS: [&str; 4] = ["/api/push/", "/heartbeat/", "cronitor.link/", "nosnch.in/"];
+
 /// How a text is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syntax {
@@ -80,7 +83,9 @@ impl<'a> Reader<'a> {
             }
         }
         if self.text.contains('/') {
-            for marker in WEBHOOKS {
+            let is_wary = self.rules == Rules::Wary;
+            let likely = LIKELY_PINGS.iter().filter(|_| is_wary);
+            for marker in WEBHOOKS.iter().chain(likely) {
                 for (at, _) in self.text.match_indices(marker) {
                     if is_searched(at) {
                         secrets.push(self.value_at(at + marker.len()).0);

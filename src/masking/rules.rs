@@ -6,7 +6,8 @@ use super::names::{self, Value};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rules {
     Current,
-    /// These also take `-pVALUE` for a password in a program that is not known, if the value looks like one.
+    /// These also take `-pVALUE` for a password in a program that is not known, if the value looks like one,
+    /// and the path of a likely ping for a token.
     Wary,
     /// Those of version 0.2.2. They decide whether a query is part of a key of `dblock crontab`,
     /// and whether it accepts a URL, so what they find must not change.

@@ -180,7 +180,7 @@ fn transfers_file(request: &ShellStep) -> bool {
     let (takes_file, implies_file) = match request.program() {
         "curl" => (
             "-T -o --upload-file --output",
-            "-F -K -O --config --form --remote-name",
+            "-K -O --config --remote-name",
         ),
         _ => (
             "-O -P --output-document --directory-prefix --post-file --body-file",
@@ -194,7 +194,7 @@ fn transfers_file(request: &ShellStep) -> bool {
     let saves_by_default = request.program() == "wget" && !words.iter().any(names_output);
     words.iter().enumerate().any(|(at, word)| {
         let next = words.get(at + 1).copied().unwrap_or_default();
-        let reads_file = ["=@", "$(cat ", "`cat ", "$(<"]
+        let reads_file = ["=@", "=<", "$(cat ", "`cat ", "$(<"]
             .iter()
             .any(|form| word.contains(form));
         word.starts_with('@')

@@ -262,6 +262,12 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB; exec /opt/other                   => into a script
         rsync --exclude={a,b} c d | logger     => into a script
         source ./env; JOB | logger             => into a script
+        ps ax | grep -q x && exit; JOB         =>
+        JOB --host $HOSTNAME | logger          => into a script
+        JOB || JOB || echo failed              => is the job, keep
+        JOB || sleep 60 && JOB                 =>
+        JOB && curl -F message=done https://a  => if curl is only a ping
+        JOB && curl -F file=@/dump https://a   =>
         JOB || exit 1; /opt/other              =>
         JOB; s=$?; rm -f tmp; exit $s          =>
         JOB && wget -q https://a/data.csv      =>
@@ -369,6 +375,7 @@ fn the_entry_to_write_instead_shows_no_secret() {
         "JOB -psesame1 && curl https://a\n",
         "JOB 'http://bob:sesame'@'host/u' | logger\n",
         "JOB && curl -u me:sesame https://a\n",
+        "JOB && curl 'https://a/api/push/sesame?status=up'\n",
         "JOB; curl \"https://a/$??token=sesame\"\n",
     ] {
         let said = advice_for(&converted_entry(command))[0].in_one_line().text;

@@ -54,8 +54,15 @@ pub(super) fn differs_in_bash(script: &str) -> bool {
         let written = &script[word.span.clone()];
         written.contains('{') && written.contains(',') && !written.contains(['"', '\''])
     };
-    let forms_of_bash = ["echo -e", "source ", "RANDOM", "[[ "];
+    let forms_of_bash = ["echo -e", "source ", "[[ "];
+    let is_set_by_bash = |rest: &str| {
+        let name = rest.trim_start_matches(['{', '(', ' ']);
+        "BASH EUID HOSTNAME RANDOM SECONDS UID"
+            .split(' ')
+            .any(|it| name.starts_with(it))
+    };
     (script.contains("echo") && has_sequence)
+        || script.split('$').skip(1).any(is_set_by_bash)
         || forms_of_bash.iter().any(|form| script.contains(form))
         || shell::tokens(script).is_some_and(|words| words.iter().any(has_alternatives))
 }

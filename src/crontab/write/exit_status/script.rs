@@ -8,10 +8,10 @@ use super::later::{Fate, can_add_status, fate_of_status};
 use super::names::{first_program, last_program, main_program, name_of_work, names_of_work};
 use super::pipefail::{differs_in_bash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
-    TESTS, ignores_all_failures, position_of_reported_job, sets_status_itself, split_off_guards,
+    TESTS, ignores_all_failures, position_of_reported_job, sections, sets_status_itself,
 };
 use super::unclear::{
-    calls_script, is_clearly_the_job, logs_ping, may_handle_check, reports_on_job,
+    calls_script, is_clearly_the_job, is_conditional, logs_ping, may_handle_check, reports_on_job,
     tests_before_program,
 };
 use crate::crontab::host::CronHost;
@@ -231,13 +231,20 @@ impl<'s, 'a> Script<'s, 'a> {
             });
             self.give_up(Obstacle::UnclearJob);
         }
-        let (guards, rest) = split_off_guards(list);
-        if !guards.is_empty() {
-            self.list(guards, Position::Within);
+        for section in sections(list) {
+            let Some(main) = position_of_reported_job(&list[section.clone()]) else {
+                continue;
+            };
+            let (main, is_last) = (section.start + main, section.end == list.len());
+            // The pipe in `ps ax | grep -q x && exit; JOB` belongs to a check.
+            if is_last || !is_conditional(&list[main]) {
+                self.around_job(&list[..section.end], main, position.of_part(is_last));
+            }
         }
-        let Some(main) = position_of_reported_job(rest).map(|at| guards.len() + at) else {
-            return;
-        };
+    }
+
+    /// Rewrites a list from its main program on.
+    fn around_job(&mut self, list: &[AndOr<'_>], main: usize, position: Position) {
         let (before, job, later) = (&list[..main], &list[main], &list[main + 1..]);
         let Some(last) = later.last() else {
             self.background(job);
@@ -439,7 +446,8 @@ impl<'s, 'a> Script<'s, 'a> {
         // As in `rsync … || [ $? = 24 ]`.
         let accepts_some_statuses = last.is_only(TESTS);
         if accepts_some_statuses
-            || handling.any(|step| step.is_one_of("exit false") || is_retry(&step))
+            || handling.any(|step| step.is_one_of("exit false"))
+            || steps(last.tokens).iter().any(is_retry)
         {
             return;
         }

@@ -1,21 +1,29 @@
 //! The ways in which the author of a list has settled its status, or that of a part of it.
 
+use std::ops::Range;
+
 use crate::crontab::judge::roles::{Role, position_of_job};
 use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::AndOr;
 
 pub(super) const TESTS: &str = "test [ [[";
 
-/// Splits a list before the work that follows its last `exit`. The one in `CHECK || exit 0; JOB` settles only
-/// the status of the check.
-pub(super) fn split_off_guards<'a, 't>(
-    list: &'a [AndOr<'t>],
-) -> (&'a [AndOr<'t>], &'a [AndOr<'t>]) {
-    let last_work = list
-        .iter()
-        .rposition(|it| it.role() > Role::Ping && !exits(it));
-    let last_guard = list[..last_work.unwrap_or(0)].iter().rposition(exits);
-    list.split_at(last_guard.map_or(0, |at| at + 1))
+/// Splits a list after each `exit` that more work follows. The one in `CHECK || exit 0; JOB` settles only the
+/// status of the check.
+pub(super) fn sections(list: &[AndOr<'_>]) -> Vec<Range<usize>> {
+    let mut sections = Vec::new();
+    let (mut end, mut has_work) = (list.len(), false);
+    for (at, command) in list.iter().enumerate().rev() {
+        if !exits(command) {
+            has_work |= command.role() > Role::Ping;
+        } else if has_work {
+            sections.push(at + 1..end);
+            (end, has_work) = (at + 1, false);
+        }
+    }
+    sections.push(0..end);
+    sections.reverse();
+    sections
 }
 
 /// Returns the position of the main program. A command that reads `$?` shows that it comes before.
