@@ -2,6 +2,7 @@
 //! run.
 
 use crate::commands::doctor::doctor;
+use crate::support::assert_in_time;
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::ports::free_port;
@@ -69,7 +70,10 @@ const ADDED: [&str; 4] = ["details", "directory", "due", "output"];
 
 /// Returns the doctor's finding about the tables.
 fn schema_finding(store: &TestStore) -> serde_json::Value {
-    let findings = doctor(&store.url()).run().code(0).json();
+    let output = doctor(&store.url()).run();
+    let is_slow = output.text().contains("the server answers slowly");
+    assert_in_time!(!is_slow, "doctor has found the server slow");
+    let findings = output.code(0).json();
     let mut findings = findings.as_array().expect("an array").iter();
     let found = findings.find(|finding| finding["check"] == "schema");
     found.expect("a finding about the tables").clone()
