@@ -70,6 +70,9 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::Loop { job } => {
             format!("dblock sees the exit status of {job} only in the loop's last round, {HIDDEN}")
         }
+        Cause::ListOfLoop { job } => {
+            format!("if {job} fails, the loop gets no list and does nothing, {HIDDEN}")
+        }
         Cause::Background { job } => format!(
             "dblock sees the exit status of the shell, not of {job} in the background, {HIDDEN}"
         ),
@@ -137,6 +140,11 @@ fn remedy_in_outline(cause: &Cause) -> String {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay as it is; for a mere ping, keep the key, \
                     and move the request to --on-success once every host has dblock 0.2.4 or newer"
+                .to_owned();
+        }
+        Cause::ListOfLoop { .. } => {
+            return "if the list is never empty in a good run, keep the key, and test it before the \
+                    loop: list=$(…) && [ -n \"$list\" ] || exit 1; for … in $list; …"
                 .to_owned();
         }
         Cause::Loop { job } => (job, "s=0; for …; do JOB || s=$?; done; exit $s"),

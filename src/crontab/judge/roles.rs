@@ -156,7 +156,7 @@ fn highest(roles: impl Iterator<Item = Role>) -> Role {
 pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> Role {
     let is_of_shell = is_built_in(&step.words[0].text) || is_preparation(&step.words);
     let is_filter = FILTERS.contains(&step.program());
-    if is_of_shell || is_filter || step.is_one_of("break continue date") || is_test(step) {
+    if is_of_shell || is_filter || step.is_one_of("break continue date seq") || is_test(step) {
         return Role::Incidental;
     }
     if step.is_one_of("curl wget") && !writes_file && !transfers_file(step) {

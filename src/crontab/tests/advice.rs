@@ -314,8 +314,24 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         set -e; JOB && /opt/other; echo done   => status of echo, not of job
         set -e; cd /srv && JOB; echo done      =>
         set -e; for d in a b; do JOB $d && date; done => last round
-        docker stop a; tar cf b c; docker start a => status of docker, not of tar
+        docker stop a; tar cf b c; docker start a => of the last docker, not of the first
+        rsync a b; rm c; rsync d e             => of the last rsync, not of the first
         until JOB; do sleep 9; done            =>
+        for d in $(psql -l); do JOB $d || exit; done => if the list is never empty
+        set -e; for d in a `/opt/list`; do JOB $d; done => if list fails, the loop gets no list
+        for d in $(mysql | tail -n +2); do JOB $d || exit; done => if mysql fails
+        l=$(mysql | tail) || exit; for d in $l; do JOB $d || exit; done => if mysql fails
+        l=$(mysql | grep -v sys) || exit; for d in $l; do JOB $d || exit; done =>
+        l=$(mysql | tail) && [ -n "$l" ] || exit 1; for d in $l; do JOB $d || exit; done =>
+        l=$(psql -l); for d in $l; do JOB $d || exit; done => if psql fails
+        bash -c 'while read d; do JOB $d || exit; done <<<"$(psql -l)"' => if psql fails
+        l=$(psql -l) || exit; for d in $l; do JOB $d || exit; done =>
+        l=$(psql -l) && for d in $l; do JOB $d || exit; done =>
+        l=$(psql -l); [ -n "$l" ] || exit 1; for d in $l; do JOB $d || exit; done =>
+        set -e; l=$(psql -l); for d in ${l}; do JOB $d; done =>
+        l=$(/opt/login); for d in $list; do JOB $d $l || exit; done =>
+        for i in $(seq 3); do JOB $i || exit; done =>
+        for d in $(psql -l); do JOB $d; done || true =>
         JOB; /opt/other; [ $? -le 1 ]          => not of job
         JOB; /opt/other; s=$?; date; exit $s   => not of job
         rm -f a; rsync a b; s=$?; date; exit $s =>

@@ -6,6 +6,7 @@
 mod cause;
 mod hook;
 mod later;
+mod loop_list;
 mod main_program;
 mod names;
 mod pipefail;

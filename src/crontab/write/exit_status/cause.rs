@@ -9,6 +9,8 @@ pub(in crate::crontab) enum Cause {
     Handled { job: String, by: String },
     /// A loop has the status of its last round.
     Loop { job: String },
+    /// A loop succeeds without a round if the program that makes its list fails.
+    ListOfLoop { job: String },
     /// The shell does not wait for the job.
     Background { job: String },
     /// The same, because dash reads `&>` as `&` and `>`.

@@ -17,20 +17,7 @@ pub(super) fn position_of_work(list: &[AndOr<'_>]) -> Option<usize> {
 /// Returns the position of the main program. A command that reads `$?` shows that it comes before.
 pub(super) fn position_of_reported_job(list: &[AndOr<'_>]) -> Option<usize> {
     let report = list.iter().position(reads_status).unwrap_or(list.len());
-    let first = position_of_job(&list[..report]).or_else(|| position_of_job(list))?;
-    Some(position_between_namesakes(&list[first..]).map_or(first, |at| first + at))
-}
-
-/// In `docker stop app; tar …; docker start app`, the program in between is the job.
-fn position_between_namesakes(list: &[AndOr<'_>]) -> Option<usize> {
-    let [first, between @ .., last] = list else {
-        return None;
-    };
-    let program = |it: &AndOr<'_>| Some(steps(it.tokens).first()?.program().to_owned());
-    let is_pair = first.role() == Role::SystemProgram && program(first) == program(last);
-    let mut others = between.iter();
-    let at = others.position(|it| is_work(it) && program(it) != program(first))?;
-    is_pair.then_some(at + 1)
+    position_of_job(&list[..report]).or_else(|| position_of_job(list))
 }
 
 /// Returns whether a command reads the status of the one before it, and not of a part of its own.

@@ -53,7 +53,7 @@ pub(super) fn names_of_work(part: &[ShellToken], script: &[ShellToken]) -> Vec<S
 }
 
 /// Returns the name of a script, or else of its interpreter. Other arguments may be secrets.
-fn name_of(step: Option<&ShellStep>) -> String {
+pub(super) fn name_of(step: Option<&ShellStep>) -> String {
     let Some(step) = step else {
         return "a command of the shell".to_owned();
     };

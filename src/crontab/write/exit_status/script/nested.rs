@@ -1,8 +1,9 @@
 //! The parts of a script in which dblock finds a wrong status, but rewrites nothing.
 
 use super::super::cause::{Cause, Obstacle};
+use super::super::loop_list::{ShellOptions, unchecked_program};
 use super::super::main_program::position_of_work;
-use super::super::names::{first_program, name_of_work};
+use super::super::names::{first_program, name_of, name_of_work};
 use super::super::settled::{
     decides_status, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
     sets_status_itself,
@@ -61,6 +62,22 @@ impl Script<'_, '_> {
                 }
             }
         });
+        if is_loop && bodies.iter().any(|body| position_of_work(body).is_some()) {
+            self.list_of_loop(command);
+        }
+    }
+
+    fn list_of_loop(&mut self, command: &Command<'_>) {
+        let before = shell::tokens(&self.text[..span_of(command.tokens).start]).unwrap_or_default();
+        let options = ShellOptions {
+            has_errexit: self.has_errexit,
+            has_pipefail: self.has_pipefail,
+        };
+        if let Some(step) = unchecked_program(command.tokens, &before, options) {
+            let job = name_of(Some(&step));
+            self.found(Cause::ListOfLoop { job });
+            self.give_up(Obstacle::UnclearJob);
+        }
     }
 
     /// Keeps what a `walk` through a part of the script finds, but none of its changes.
@@ -72,7 +89,7 @@ impl Script<'_, '_> {
         walk(&mut script);
         if let Some(cause) = context.cause {
             self.give_up(match cause {
-                Cause::Loop { .. } => Obstacle::UnclearJob,
+                Cause::Loop { .. } | Cause::ListOfLoop { .. } => Obstacle::UnclearJob,
                 _ => Obstacle::TooIntricate,
             });
             self.found(cause);

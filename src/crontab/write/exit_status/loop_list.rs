@@ -1,0 +1,72 @@
+//! Finds the program that makes the list for a loop. If it fails, the loop has no round and succeeds.
+
+use crate::crontab::judge::doubts::is_test;
+use crate::crontab::judge::roles::{Role, role_of_step};
+use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
+use crate::crontab::read::steps::{ShellStep, steps};
+
+/// The options of a shell that decide whether a failure ends its script.
+#[derive(Clone, Copy)]
+pub(super) struct ShellOptions {
+    pub has_errexit: bool,
+    pub has_pipefail: bool,
+}
+
+/// Returns the program whose failure a loop hides. The tokens `before` it may assign its list to a variable.
+pub(super) fn unchecked_program(
+    of_loop: &[ShellToken],
+    before: &[ShellToken],
+    options: ShellOptions,
+) -> Option<ShellStep> {
+    let list = list_of(of_loop);
+    let assignments = before.windows(2).filter_map(|pair| {
+        let [word, next] = pair else { return None };
+        let (name, _) = word.text.split_once('=').filter(|_| word.is_assignment())?;
+        let is_list = list.iter().any(|it| uses_variable(it, name));
+        let is_checked = stops_at_failure(word, next, options) || is_tested_in(before, name);
+        (is_list && !is_checked).then_some(word)
+    });
+    let mut programs = list.iter().chain(assignments).flat_map(substituted_steps);
+    programs.find(|step| role_of_step(step, false) > Role::Incidental)
+}
+
+/// Returns the words after `for NAME in`, or else the one after `done <<<`.
+fn list_of(of_loop: &[ShellToken]) -> &[ShellToken] {
+    let list = if of_loop[0].text == "for" {
+        of_loop.split(ShellToken::is_control).next()
+    } else {
+        let operator = of_loop.iter().rposition(|it| it.text == "<<<");
+        operator.and_then(|at| of_loop.get(at + 1..at + 2))
+    };
+    list.unwrap_or_default()
+}
+
+fn substituted_steps(word: &ShellToken) -> Vec<ShellStep> {
+    match word.kind {
+        TokenKind::Expanded => {
+            Vec::from_iter(substitutions(&word.text).iter().flat_map(|it| steps(it)))
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns whether the loop is left out if the program in an assignment fails.
+fn stops_at_failure(assignment: &ShellToken, next: &ShellToken, options: ShellOptions) -> bool {
+    let inner = substituted_steps(assignment);
+    // At the end of a pipe, grep fails if it gets nothing.
+    let has_status = inner.len() == 1 || options.has_pipefail || inner.last().is_some_and(is_test);
+    has_status && (options.has_errexit || next.is(&["&&", "||"]))
+}
+
+/// Returns whether a script tests a variable, or reads a status that may be that of its assignment.
+fn is_tested_in(script: &[ShellToken], name: &str) -> bool {
+    let tests_it =
+        |step: &ShellStep| is_test(step) && step.words.iter().any(|it| uses_variable(it, name));
+    steps(script).iter().any(tests_it) || script.iter().any(|it| it.text.contains("$?"))
+}
+
+fn uses_variable(word: &ShellToken, name: &str) -> bool {
+    let ends_name = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+    let mut uses = word.text.split('$').skip(1);
+    uses.any(|rest| rest.trim_start_matches('{').split(ends_name).next() == Some(name))
+}
