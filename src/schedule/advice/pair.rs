@@ -97,8 +97,8 @@ impl Observer<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::schedule::Mismatch;
     use crate::schedule::fixtures::{TestKey, start_of_line};
+    use crate::schedule::{Mismatch, Trigger};
 
     /// Plays three nights. The first host of each line runs the job.
     fn mismatch_of(at_two: &[&str], later: &[&str]) -> Option<Mismatch> {
@@ -130,6 +130,20 @@ mod tests {
     fn a_host_that_misses_its_second_line_twice_causes_no_disagreement() {
         let nights: [(&[_], &[_]); 3] = [(&["a"], &["a"]), (&["b"], &["a"]), (&["c"], &["a"])];
         assert_eq!(mismatch_after(nights), None);
+    }
+
+    #[test]
+    fn a_run_by_hand_does_not_hide_a_disagreement() {
+        let mut key = TestKey::default();
+        let mut by_hand = start_of_line("b", "45 2 * * *", 600);
+        by_hand.trigger = Trigger::Terminal;
+        key.run(&by_hand, 0);
+        for day in 1..=2 {
+            key.run(&start_of_line("a", "0 2 * * *", day * 1440 + 120), 0);
+            key.run(&start_of_line("b", "45 2 * * *", day * 1440 + 165), 0);
+        }
+        let mismatch = key.state(2 * 1440 + 180).advice().mismatch();
+        assert!(matches!(mismatch, Some(Mismatch::Hosts { .. })));
     }
 
     #[test]
