@@ -228,9 +228,16 @@ impl Story {
     fn add_bad_luck(&mut self) {
         let (_, due) = self.intended[self.random.usize(..self.intended.len())];
         self.store_away = due - SECOND..due + 2 * MINUTE;
-        let random = &mut self.random;
+        let (random, quirk) = (&mut self.random, self.quirk);
+        // Not in the manual of 0.2.3: two lines are a MISMATCH if, three nights in a row, the host that has run the
+        // first is off for the second.
+        let is_needed = |start: &Start| {
+            quirk == Quirk::SecondLineAtNight
+                && start.line.job == 1
+                && start.intent.1 / DAY % 3 == 0
+        };
         self.starts
-            .retain(|start| start.line.host.number == 0 || random.u8(..10) > 0);
+            .retain(|start| start.line.host.number == 0 || random.u8(..10) > 0 || is_needed(start));
     }
 
     fn add_mistake(&mut self, mistake: Mistake, mut lines: Vec<Line>) {

@@ -159,8 +159,12 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
     match story.mistake {
         // A suspicion is voiced once, and stands for as long as its cause.
         Some(Mistake::StagingSharesTheKey) => {
-            let mut checks = record.suspected.iter();
-            checks.any(|at| (0..=time_to_notice(story)).contains(&(at - story.trouble.start)))
+            // A host's own name delays that, as below.
+            let limit = match story.has_host_name_in_commands() {
+                true => story.trouble.end,
+                false => story.trouble.start + time_to_notice(story),
+            };
+            (record.suspected.iter()).any(|at| (story.trouble.start..=limit).contains(at))
         }
         // A line that Sunday's has replaced may have been removed on purpose. So its due times
         // are known to be missed only when it starts again, and then all of them have to be.
