@@ -70,8 +70,17 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::Loop { job } => {
             format!("dblock sees the exit status of {job} only in the loop's last round, {HIDDEN}")
         }
+        Cause::LoopInPipe { job } => format!(
+            "a loop in a pipe has a shell of its own, and the variable with the exit status of {job} \
+             is lost there, {HIDDEN}"
+        ),
         Cause::ListOfLoop { job } => {
-            format!("if {job} fails, the loop gets no list and does nothing, {HIDDEN}")
+            format!("the loop ignores the exit status of {job}, which makes its list, {HIDDEN}")
+        }
+        Cause::StatusInDoubleQuotes => {
+            format!(
+                "between double quotes, cron's shell replaces $? with 0 before the job runs, {HIDDEN}"
+            )
         }
         Cause::Background { job } => format!(
             "dblock sees the exit status of the shell, not of {job} in the background, {HIDDEN}"
@@ -102,6 +111,11 @@ fn describe(wrong: &WrongStatus) -> String {
              JOB & p=$!; …; wait $p"
                 .to_owned()
         }
+        Err(Obstacle::OtherShell(program)) => format!(
+            "that happens in the shell that {program} starts, so keep the key, and make that shell \
+             exit with the status of the job; if no part of a pipe fails in a good run, \
+             bash -o pipefail -c does so"
+        ),
         Err(Obstacle::TooIntricate) => {
             "keep the key, and move the command into a script that exits with the status of the job"
                 .to_owned()
@@ -142,12 +156,23 @@ fn remedy_in_outline(cause: &Cause) -> String {
                     and move the request to --on-success once every host has dblock 0.2.4 or newer"
                 .to_owned();
         }
-        Cause::ListOfLoop { .. } => {
-            return "if the list is never empty in a good run, keep the key, and test it before the \
-                    loop: list=$(…) && [ -n \"$list\" ] || exit 1; for … in $list; …"
+        // The brackets keep what is added within a guard or a pipe before the loop.
+        Cause::ListOfLoop { job } => {
+            return format!(
+                "if {job} prints something in each good run, keep the key, and write the loop with \
+                 these brackets: (list=$(…); for … in ${{list:?}}; do …; done)"
+            );
+        }
+        Cause::Loop { job } | Cause::LoopInPipe { job } => {
+            return format!(
+                "if {job} is the job, keep the key, and write the loop with these brackets: \
+                 (s=0; LOOP; do JOB || s=$?; done; exit $s)"
+            );
+        }
+        Cause::StatusInDoubleQuotes => {
+            return "keep the key, and write \\$ for each $ that the script itself is to replace"
                 .to_owned();
         }
-        Cause::Loop { job } => (job, "s=0; for …; do JOB || s=$?; done; exit $s"),
         Cause::Handled { job, .. } => (job, "JOB || { s=$?; …; exit $s; }"),
         Cause::Replaced { job, .. }
         | Cause::Background { job }

@@ -317,14 +317,24 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         docker stop a; tar cf b c; docker start a => of the last docker, not of the first
         rsync a b; rm c; rsync d e             => of the last rsync, not of the first
         until JOB; do sleep 9; done            =>
-        for d in $(psql -l); do JOB $d || exit; done => if the list is never empty
-        set -e; for d in a `/opt/list`; do JOB $d; done => if list fails, the loop gets no list
-        for d in $(mysql | tail -n +2); do JOB $d || exit; done => if mysql fails
-        l=$(mysql | tail) || exit; for d in $l; do JOB $d || exit; done => if mysql fails
+        for d in $(psql -l); do JOB $d || exit; done => if psql prints something in each good run
+        set -e; for d in a `/opt/list`; do JOB $d; done => ignores the exit status of list
+        for d in $(mysql | tail -n +2); do JOB $d || exit; done => ignores the exit status of mysql
+        l=$(mysql | tail) || exit; for d in $l; do JOB $d || exit; done => ignores the exit status of mysql
+        l=$(psql -l); for d in $l; do JOB $d || exit; done => ignores the exit status of psql
+        l=$(psql) || echo no; for d in $l; do JOB $d || exit; done => ignores the exit status of psql
+        bash -c 'while read d; do JOB $d || exit; done <<<"$(psql -l)"' => ignores the exit status of psql
+        mysql | while read d; do JOB $d; done  => of job only in the loop's last round
+        s=0; mysql | while read d; do JOB $d || s=$?; done; exit $s => a loop in a pipe has a shell of its own
+        mysql | (s=0; while read d; do JOB $d || s=$?; done; exit $s) => write instead
+        cd /srv && (s=0; for d in a b; do JOB $d || s=$?; done; exit $s) =>
+        (list=$(mysql | tail); for d in ${list:?}; do JOB $d || exit; done) =>
         l=$(mysql | grep -v sys) || exit; for d in $l; do JOB $d || exit; done =>
-        l=$(mysql | tail) && [ -n "$l" ] || exit 1; for d in $l; do JOB $d || exit; done =>
-        l=$(psql -l); for d in $l; do JOB $d || exit; done => if psql fails
-        bash -c 'while read d; do JOB $d || exit; done <<<"$(psql -l)"' => if psql fails
+        l=$(cd /srv && psql) || exit; for d in $l; do JOB $d || exit; done =>
+        for d in $(psql || true); do JOB $d || exit; done =>
+        for h in $(/opt/hosts); do JOB $h && exit 0; done; exit 1 =>
+        restic backup a; curl u; s=$?; exit $s => status of curl, not of restic
+        if restic backup a; then logger ok; else logger failed; fi => if restic fails
         l=$(psql -l) || exit; for d in $l; do JOB $d || exit; done =>
         l=$(psql -l) && for d in $l; do JOB $d || exit; done =>
         l=$(psql -l); [ -n "$l" ] || exit 1; for d in $l; do JOB $d || exit; done =>
@@ -336,7 +346,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB; /opt/other; s=$?; date; exit $s   => not of job
         rm -f a; rsync a b; s=$?; date; exit $s =>
         for d in a; do JOB || e=1; done; date; exit $e =>
-        ssh db 'ps ax | grep -q x || JOB'      => into a script
+        ssh db 'ps ax | grep -q x || JOB'      => the shell that ssh starts
         ssh db -p 22 'dump | gzip'             => status of gzip, not of dump
         docker run -v a:/etc/ssh i sh -c 'dump | gzip' => status of gzip, not of dump
         JOB && curl -d "$(date) $(sum f)" u    => for a mere ping
@@ -368,7 +378,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         . ./env; curl $URL                     =>
         . ./env >/dev/null; rsync a b          =>
         . ./env || echo missing; JOB           =>
-        ssh -p 22 db 'dump | gzip' >d          => into a script
+        ssh -p 22 db 'dump | gzip' >d          => the shell that ssh starts
         ssh db 'JOB; echo done'                => status of echo, not of job
         ssh db sudo bash -c "'JOB | ts'"       => status of ts, not of job
         docker exec db sh -c 'dump | gzip >d'  => status of gzip, not of dump
@@ -459,6 +469,19 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             .split_once(&format!("; if {conditions}, "))
             .expect(&text);
         assert!(!rest.starts_with("and "), "{command}: {text}");
+    }
+}
+
+#[test]
+fn a_status_that_crons_shell_replaces_is_pointed_out() {
+    let table = r#"
+        sh -c "/opt/job; s=$?; curl u/$s; exit $s"    => replaces $? with 0 before the job runs
+        ssh db "/opt/job || exit $?"                  => replaces $? with 0 before the job runs
+        sh -c "/opt/job; s=\$?; curl u/\$s; exit \$s" =>"#;
+    for (command, words) in cases(table) {
+        let text = format!("{START}job -- {command}");
+        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
     }
 }
 

@@ -9,12 +9,16 @@ pub(in crate::crontab) enum Cause {
     Handled { job: String, by: String },
     /// A loop has the status of its last round.
     Loop { job: String },
+    /// A loop in a pipe keeps the status in a variable, but has a shell of its own.
+    LoopInPipe { job: String },
     /// A loop succeeds without a round if the program that makes its list fails.
     ListOfLoop { job: String },
     /// The shell does not wait for the job.
     Background { job: String },
     /// The same, because dash reads `&>` as `&` and `>`.
     RedirectionOfBash { job: String },
+    /// Cron's shell replaces a `$?` between double quotes, before the job has run.
+    StatusInDoubleQuotes,
     /// A finished job counts as failed if the request after it fails.
     Ping { job: String, by: String },
 }
@@ -28,6 +32,8 @@ pub(in crate::crontab) enum Obstacle {
     UnclearJob,
     /// Several commands run at the same time.
     Parallel,
+    /// The status gets lost in a shell that this program starts, in a container or on another host.
+    OtherShell(String),
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,
 }

@@ -1,5 +1,6 @@
-//! Finds the program that makes the list for a loop. If it fails, the loop has no round and succeeds.
+//! Finds the program that makes the list for a loop. If it fails, the loop has no rounds for it, and succeeds.
 
+use super::settled::is_exit;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Role, role_of_step};
 use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
@@ -19,15 +20,23 @@ pub(super) fn unchecked_program(
     options: ShellOptions,
 ) -> Option<ShellStep> {
     let list = list_of(of_loop);
-    let assignments = before.windows(2).filter_map(|pair| {
-        let [word, next] = pair else { return None };
+    let assignments = before.iter().enumerate().filter_map(|(at, word)| {
         let (name, _) = word.text.split_once('=').filter(|_| word.is_assignment())?;
         let is_list = list.iter().any(|it| uses_variable(it, name));
-        let is_checked = stops_at_failure(word, next, options) || is_tested_in(before, name);
+        let is_required = list
+            .iter()
+            .any(|it| it.text.contains(&format!("${{{name}:?")));
+        let is_checked = is_required
+            || stops_at_failure(word, &before[at + 1..], options)
+            || is_tested_in(before, name);
         (is_list && !is_checked).then_some(word)
     });
-    let mut programs = list.iter().chain(assignments).flat_map(substituted_steps);
-    programs.find(|step| role_of_step(step, false) > Role::Incidental)
+    let mut commands = list.iter().chain(assignments).map(substituted_steps);
+    commands.find_map(|steps| {
+        let is_ignored = steps.last().is_some_and(|last| last.is_one_of("true :"));
+        let is_work = |step: &ShellStep| role_of_step(step, false) > Role::Incidental;
+        steps.into_iter().find(is_work).filter(|_| !is_ignored)
+    })
 }
 
 /// Returns the words after `for NAME in`, or else the one after `done <<<`.
@@ -51,11 +60,17 @@ fn substituted_steps(word: &ShellToken) -> Vec<ShellStep> {
 }
 
 /// Returns whether the loop is left out if the program in an assignment fails.
-fn stops_at_failure(assignment: &ShellToken, next: &ShellToken, options: ShellOptions) -> bool {
+fn stops_at_failure(assignment: &ShellToken, rest: &[ShellToken], options: ShellOptions) -> bool {
     let inner = substituted_steps(assignment);
+    let has_pipe = inner.iter().any(|step| step.operator_after == "|");
     // At the end of a pipe, grep fails if it gets nothing.
-    let has_status = inner.len() == 1 || options.has_pipefail || inner.last().is_some_and(is_test);
-    has_status && (options.has_errexit || next.is(&["&&", "||"]))
+    let has_status = !has_pipe || options.has_pipefail || inner.last().is_some_and(is_test);
+    let stops = match rest.first() {
+        Some(next) if next.is(&["||"]) => steps(rest).iter().any(is_exit),
+        Some(next) if next.is(&["&&"]) => true,
+        _ => options.has_errexit,
+    };
+    has_status && stops
 }
 
 /// Returns whether a script tests a variable, or reads a status that may be that of its assignment.

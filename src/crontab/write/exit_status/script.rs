@@ -168,6 +168,12 @@ impl<'s, 'a> Script<'s, 'a> {
         let Some(list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
             return;
         };
+        let written = &self.text[call.script.span.clone()];
+        // The shell that starts dblock has run nothing yet, so its `$?` is 0.
+        if self.depth == 0 && shell::with_variable_for_status(written, self.variable) != written {
+            self.found(Cause::StatusInDoubleQuotes);
+            return self.give_up(Obstacle::UnclearJob);
+        }
         // Whoever reads these statuses knows of pipes, and any further command would reset them.
         let reads_pipestatus = text.to_lowercase().contains("pipestatus");
         if reads_pipestatus && steps(&tokens).iter().any(|step| step.is_one_of("exit")) {
@@ -198,7 +204,6 @@ impl<'s, 'a> Script<'s, 'a> {
             self.give_up(Obstacle::TooIntricate);
         }
 
-        let written = &self.text[call.script.span.clone()];
         let mut word = written.to_owned();
         if script != *text {
             // Within double quotes, the outer shell has a say in what the script is.
@@ -546,7 +551,9 @@ impl<'s, 'a> Script<'s, 'a> {
                         self.indirect_job(command.tokens);
                     }
                 }
-                CommandKind::Compound(bodies) => self.compound(command, bodies),
+                CommandKind::Compound(bodies) => {
+                    self.compound(command, bodies, !earlier.is_empty())
+                }
             }
         }
     }

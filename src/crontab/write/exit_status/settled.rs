@@ -71,8 +71,9 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
         return false;
     };
     // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
+    let keeps_other_work = |pair: &[AndOr<'_>]| is_work(&pair[0]) && keeps_status(&pair[1]);
     let is_kept = later.first().is_some_and(keeps_status)
-        || (job.role() < Role::Job && later.iter().any(keeps_status))
+        || (job.role() < Role::Job && later.windows(2).any(keeps_other_work))
         || has_assignment_for_failure(job);
     // As in `[ $s = 0 ] || [ $s = 24 ]` and `(exit $s)`.
     let only_decides = |it: &AndOr<'_>| {

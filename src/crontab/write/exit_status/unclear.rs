@@ -51,7 +51,7 @@ pub(super) fn reports_on_job(command: &AndOr<'_>) -> bool {
         ..condition.clone()
     };
     may_succeed_without_job
-        && role_of(&condition) == Role::Job
+        && role_of(&condition) > Role::Ping
         && (rest.iter()).all(|step| reports(step) && !step.is_one_of("exit false"))
 }
 

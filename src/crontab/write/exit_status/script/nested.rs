@@ -27,42 +27,76 @@ impl Script<'_, '_> {
         let Some(call) = indirect_shell_call(command) else {
             return;
         };
-        self.without_entry(|script| {
+        let cause = self.cause_within(|script| {
             script.context.is_on_this_host = false;
             script.shell_call(&call, Position::EndOfShell);
         });
+        if let Some(cause) = cause {
+            self.found(cause);
+            self.give_up(Obstacle::OtherShell(first_program(command)));
+        }
     }
 
     /// Looks into `if`, `case` and loops. A status can get lost in too many ways there to rewrite them.
-    pub(super) fn compound(&mut self, command: &Command<'_>, bodies: &[Vec<AndOr<'_>>]) {
+    pub(super) fn compound(
+        &mut self,
+        command: &Command<'_>,
+        bodies: &[Vec<AndOr<'_>>],
+        is_in_pipe: bool,
+    ) {
+        let cause = self.cause_within(|script| {
+            for body in bodies {
+                script.body(command, body, is_in_pipe);
+            }
+        });
+        match cause {
+            None => {}
+            Some(
+                cause @ (Cause::Loop { .. } | Cause::LoopInPipe { .. } | Cause::ListOfLoop { .. }),
+            ) => {
+                // What was found around the loop gets its new entry once the loop is right.
+                if self.context.obstacle.is_none() {
+                    self.context.cause = None;
+                }
+                self.found(cause);
+                self.give_up(Obstacle::UnclearJob);
+            }
+            Some(cause) => {
+                self.found(cause);
+                self.give_up(Obstacle::TooIntricate);
+            }
+        }
+    }
+
+    /// Looks into a branch of a compound command, or the body of a loop.
+    fn body(&mut self, command: &Command<'_>, body: &[AndOr<'_>], is_in_pipe: bool) {
+        let Some(main) = position_of_work(body) else {
+            return;
+        };
+        let job = &body[main];
         let is_loop = is_among("for until while", &command.tokens[0].text);
+        let is_retried = is_loop && leaves_after_success(job);
         let rest = shell::tokens(&self.text[span_of(command.tokens).end..]).unwrap_or_default();
         // As in `…; done; exit 1` and `…; done; [ -z "$failed" ]`.
         let is_decided_later = steps(&rest)
             .iter()
             .any(|step| decides_status(step) || !reports(step));
-        self.without_entry(|script| {
-            for body in bodies {
-                let Some(main) = position_of_work(body) else {
-                    continue;
-                };
-                let job = &body[main];
-                let is_retried = is_loop && leaves_after_success(job);
-                if is_decided_later && (is_retried || has_assignment_for_failure(job)) {
-                    script.work(&job.parts(), Position::Within);
-                    continue;
-                }
-                script.list(body, Position::Within);
-                let is_declared = script.stops_at_failure_of(job)
-                    || sets_status_itself(&body[main..])
-                    || body.last().is_some_and(ignores_all_failures);
-                if is_loop && !is_retried && !is_declared {
-                    let job = name_of_work(job);
-                    script.found(Cause::Loop { job });
-                }
+        if is_loop && is_in_pipe && has_assignment_for_failure(job) {
+            let job = name_of_work(job);
+            self.found(Cause::LoopInPipe { job });
+        } else if is_decided_later && (is_retried || has_assignment_for_failure(job)) {
+            self.work(&job.parts(), Position::Within);
+        } else {
+            self.list(body, Position::Within);
+            let is_declared = self.stops_at_failure_of(job)
+                || sets_status_itself(&body[main..])
+                || body.last().is_some_and(ignores_all_failures);
+            if is_loop && !is_retried && !is_declared {
+                let job = name_of_work(job);
+                self.found(Cause::Loop { job });
             }
-        });
-        if is_loop && bodies.iter().any(|body| position_of_work(body).is_some()) {
+        }
+        if is_loop && !(is_retried && is_decided_later) {
             self.list_of_loop(command);
         }
     }
@@ -76,23 +110,16 @@ impl Script<'_, '_> {
         if let Some(step) = unchecked_program(command.tokens, &before, options) {
             let job = name_of(Some(&step));
             self.found(Cause::ListOfLoop { job });
-            self.give_up(Obstacle::UnclearJob);
         }
     }
 
-    /// Keeps what a `walk` through a part of the script finds, but none of its changes.
-    fn without_entry(&mut self, walk: impl FnOnce(&mut Script<'_, '_>)) {
+    /// Returns what a `walk` through a part of the script finds first, and drops its changes.
+    fn cause_within(&self, walk: impl FnOnce(&mut Script<'_, '_>)) -> Option<Cause> {
         let mut context = Context::new(self.context.job, self.context.host, false);
         context.is_on_this_host = self.context.is_on_this_host;
         let mut script = Script::new(self.text, &mut context, self.depth);
         (script.has_pipefail, script.has_errexit) = (self.has_pipefail, self.has_errexit);
         walk(&mut script);
-        if let Some(cause) = context.cause {
-            self.give_up(match cause {
-                Cause::Loop { .. } | Cause::ListOfLoop { .. } => Obstacle::UnclearJob,
-                _ => Obstacle::TooIntricate,
-            });
-            self.found(cause);
-        }
+        context.cause
     }
 }
