@@ -170,8 +170,8 @@ impl Story {
         self.naming == Naming::DatabaseServers
     }
 
-    /// Returns whether the hosts' commands may not differ as before for days within a span: a host is off, or
-    /// the mistake begins or ends.
+    /// Returns whether the hosts' commands may not differ as before for days within a span: a host is off, the
+    /// mistake begins or ends, or they name the weekday.
     pub(in crate::simulation::fleet) fn may_hide_difference_in(&self, span: Range<i64>) -> bool {
         let mut last_starts = BTreeMap::new();
         let mut starts = self.starts.iter().filter(|start| start.at <= span.end);
@@ -180,7 +180,12 @@ impl Story {
             start.at > span.start
                 && last.is_some_and(|last| start.at - last > self.period + DAY * 3 / 2)
         });
-        was_off || span.contains(&self.trouble.start) || span.contains(&self.trouble.end)
+        let has_other_commands =
+            self.style.by_start == ByStart::Weekday && span.end - span.start > 2 * DAY;
+        was_off
+            || has_other_commands
+            || span.contains(&self.trouble.start)
+            || span.contains(&self.trouble.end)
     }
 
     /// Adds the starts of some lines. The first line of each job says what is intended.
@@ -229,12 +234,12 @@ impl Story {
         let (_, due) = self.intended[self.random.usize(..self.intended.len())];
         self.store_away = due - SECOND..due + 2 * MINUTE;
         let (random, quirk) = (&mut self.random, self.quirk);
-        // Not in the manual of 0.2.3: two lines are a MISMATCH if, three nights in a row, the host that has run the
+        // Not in the manual of 0.2.3: two lines are a MISMATCH if, two nights in a row, the host that has run the
         // first is off for the second.
         let is_needed = |start: &Start| {
             quirk == Quirk::SecondLineAtNight
                 && start.line.job == 1
-                && start.intent.1 / DAY % 3 == 0
+                && start.intent.1 / DAY % 2 == 0
         };
         self.starts
             .retain(|start| start.line.host.number == 0 || random.u8(..10) > 0 || is_needed(start));
