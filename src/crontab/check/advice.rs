@@ -70,16 +70,16 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::Loop { job } => {
             format!("dblock sees the exit status of {job} only in the loop's last round, {HIDDEN}")
         }
-        Cause::LoopInPipe { job } => format!(
-            "a loop in a pipe has a shell of its own, and the variable with the exit status of {job} \
-             is lost there, {HIDDEN}"
+        Cause::LostVariable { job } => format!(
+            "the loop keeps the exit status of {job} in a variable, but its own shell does not exit \
+             with that, {HIDDEN}"
         ),
         Cause::ListOfLoop { job } => {
             format!("the loop ignores the exit status of {job}, which makes its list, {HIDDEN}")
         }
         Cause::StatusInDoubleQuotes => {
             format!(
-                "between double quotes, cron's shell replaces $? with 0 before the job runs, {HIDDEN}"
+                "between double quotes, the outer shell replaces $? before the job runs, {HIDDEN}"
             )
         }
         Cause::Background { job } => format!(
@@ -100,11 +100,21 @@ fn describe(wrong: &WrongStatus) -> String {
     };
     let remedy = match &wrong.entry {
         Ok(entry) => introduction_of_entry(wrong, entry),
-        Err(Obstacle::FailsUnderPipefail(program)) => format!(
-            "with pipefail, {program} could make a good run fail, so keep the key, remove any \
-             --success-exit that was meant for {program}, and use a file in place of the pipe: \
-             JOB >FILE; s=$?; …; exit $s"
-        ),
+        Err(Obstacle::FailsUnderPipefail {
+            program,
+            ends_in_work,
+        }) => {
+            let rest = if *ends_in_work {
+                " && …"
+            } else {
+                "; s=$?; …; exit $s"
+            };
+            format!(
+                "with pipefail, {program} could make a good run fail, so keep the key, remove any \
+                 --success-exit that was meant for {program}, and use a file in place of the pipe: \
+                 JOB >FILE{rest}"
+            )
+        }
         Err(Obstacle::UnclearJob) => remedy_in_outline(&wrong.cause),
         Err(Obstacle::Parallel) => {
             "give each program an entry of its own, or keep the key and wait for the job: \
@@ -156,17 +166,17 @@ fn remedy_in_outline(cause: &Cause) -> String {
                     and move the request to --on-success once every host has dblock 0.2.4 or newer"
                 .to_owned();
         }
-        // The brackets keep what is added within a guard or a pipe before the loop.
+        // The brackets keep what is added within a guard or a pipe before it. Braces also keep variables.
         Cause::ListOfLoop { job } => {
             return format!(
                 "if {job} prints something in each good run, keep the key, and write the loop with \
-                 these brackets: (list=$(…); for … in ${{list:?}}; do …; done)"
+                 these braces: {{ list=$(…); for … in ${{list:?}}; do …; done; }}"
             );
         }
-        Cause::Loop { job } | Cause::LoopInPipe { job } => {
+        Cause::Loop { job } | Cause::LostVariable { job } => {
             return format!(
-                "if {job} is the job, keep the key, and write the loop with these brackets: \
-                 (s=0; LOOP; do JOB || s=$?; done; exit $s)"
+                "if {job} is the job, keep the key, and write the loop with all these brackets: \
+                 (rc=0; LOOP; do {{ JOB || rc=$?; }}; done; exit $rc)"
             );
         }
         Cause::StatusInDoubleQuotes => {

@@ -325,10 +325,20 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         l=$(psql) || echo no; for d in $l; do JOB $d || exit; done => ignores the exit status of psql
         bash -c 'while read d; do JOB $d || exit; done <<<"$(psql -l)"' => ignores the exit status of psql
         mysql | while read d; do JOB $d; done  => of job only in the loop's last round
-        s=0; mysql | while read d; do JOB $d || s=$?; done; exit $s => a loop in a pipe has a shell of its own
+        s=0; mysql | while read d; do JOB $d || s=$?; done; exit $s => its own shell does not exit with that
+        s=0; (for d in a b; do JOB $d || s=$?; done); exit $s => its own shell does not exit with that
+        mysql | grep -v a | while read d; do JOB $d; done => of job only in the loop's last round
+        mysql | grep -v a | (s=0; while read d; do JOB $d || s=$?; done; exit $s) => JOB >FILE && …
+        mysql >l && grep -v a l | (s=0; while read d; do JOB $d || s=$?; done; exit $s) =>
+        (rc=0; for d in a b; do [ -f $d ] && { JOB $d || rc=$?; }; done; exit $rc) =>
+        (rc=0; { l=$(psql); for d in ${l:?}; do { JOB $d || rc=$?; }; done; }; exit $rc) =>
+        (rc=0; for d in a b; do { JOB $d | gzip || rc=$?; }; done; exit $rc) => status of gzip, not of job
+        ssh db "JOB || exit $?"                => replaces $? before the job runs
+        ssh db "bash -o pipefail -c 'JOB | gzip'" =>
+        JOB || ssh db "/opt/page $?"           => is the job, keep
         mysql | (s=0; while read d; do JOB $d || s=$?; done; exit $s) => write instead
         cd /srv && (s=0; for d in a b; do JOB $d || s=$?; done; exit $s) =>
-        (list=$(mysql | tail); for d in ${list:?}; do JOB $d || exit; done) =>
+        { list=$(mysql | tail); for d in ${list:?}; do JOB $d || exit; done; } =>
         l=$(mysql | grep -v sys) || exit; for d in $l; do JOB $d || exit; done =>
         l=$(cd /srv && psql) || exit; for d in $l; do JOB $d || exit; done =>
         for d in $(psql || true); do JOB $d || exit; done =>
@@ -475,8 +485,8 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
 #[test]
 fn a_status_that_crons_shell_replaces_is_pointed_out() {
     let table = r#"
-        sh -c "/opt/job; s=$?; curl u/$s; exit $s"    => replaces $? with 0 before the job runs
-        ssh db "/opt/job || exit $?"                  => replaces $? with 0 before the job runs
+        sh -c "/opt/job; s=$?; curl u/$s; exit $s"    => replaces $? before the job runs
+        ssh db "/opt/job || exit $?"                  => replaces $? before the job runs
         sh -c "/opt/job; s=\$?; curl u/\$s; exit \$s" =>"#;
     for (command, words) in cases(table) {
         let text = format!("{START}job -- {command}");

@@ -9,15 +9,15 @@ pub(in crate::crontab) enum Cause {
     Handled { job: String, by: String },
     /// A loop has the status of its last round.
     Loop { job: String },
-    /// A loop in a pipe keeps the status in a variable, but has a shell of its own.
-    LoopInPipe { job: String },
+    /// A loop keeps the status in a variable, but its shell ends without using that.
+    LostVariable { job: String },
     /// A loop succeeds without a round if the program that makes its list fails.
     ListOfLoop { job: String },
     /// The shell does not wait for the job.
     Background { job: String },
     /// The same, because dash reads `&>` as `&` and `>`.
     RedirectionOfBash { job: String },
-    /// Cron's shell replaces a `$?` between double quotes, before the job has run.
+    /// The outer shell replaces a `$?` between double quotes, before the job has run.
     StatusInDoubleQuotes,
     /// A finished job counts as failed if the request after it fails.
     Ping { job: String, by: String },
@@ -27,7 +27,11 @@ pub(in crate::crontab) enum Cause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Obstacle {
     /// With `pipefail`, this program would make a good run fail.
-    FailsUnderPipefail(String),
+    FailsUnderPipefail {
+        program: String,
+        /// Whether the status of the pipe's last command matters too.
+        ends_in_work: bool,
+    },
     /// Another of its programs may be the job, or a test decides whether the job runs.
     UnclearJob,
     /// Several commands run at the same time.

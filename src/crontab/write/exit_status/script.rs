@@ -7,12 +7,12 @@ use std::ops::Range;
 use super::cause::{Assumptions, Cause, Obstacle};
 use super::hook;
 use super::later::{Fate, can_add_status, fate_of_status};
-use super::main_program::position_of_reported_job;
+use super::main_program::{position_of_reported_job, reads_status_of_work};
 use super::names::{first_program, main_program, name_of_last_status, name_of_work, names_of_work};
 use super::pipefail::{differs_in_bash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
-    TESTS, exits, has_assignment_for_failure, ignores_all_failures, is_exit,
-    is_exit_with_chosen_status, sections, sets_status_itself,
+    TESTS, decides_by_variable, exits, has_assignment, has_assignment_for_failure,
+    ignores_all_failures, is_exit, is_exit_with_chosen_status, sections, sets_status_itself,
 };
 use super::sourced::position_of_sourced_job;
 use super::unclear::{
@@ -20,7 +20,7 @@ use super::unclear::{
     tests_before_program,
 };
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::roles::{Parts, Role, role_of_step};
+use crate::crontab::judge::roles::{Parts, Role, reports, role_of_step};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
 use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
@@ -169,8 +169,8 @@ impl<'s, 'a> Script<'s, 'a> {
             return;
         };
         let written = &self.text[call.script.span.clone()];
-        // The shell that starts dblock has run nothing yet, so its `$?` is 0.
-        if self.depth == 0 && shell::with_variable_for_status(written, self.variable) != written {
+        let is_replaced_early = shell::with_variable_for_status(written, self.variable) != written;
+        if is_replaced_early && reads_status_of_work(&tokens) {
             self.found(Cause::StatusInDoubleQuotes);
             return self.give_up(Obstacle::UnclearJob);
         }
@@ -490,7 +490,13 @@ impl<'s, 'a> Script<'s, 'a> {
         let is_retry = |step: &ShellStep| Some(words(step)) == main_words;
         // As in `rsync … || [ $? = 24 ]`.
         let accepts_some_statuses = last.is_only(TESTS);
+        // As in `{ JOB || failed=1; }; exit $failed`.
+        let is_kept = (parts.handlers.iter()).any(|it| has_assignment(it.tokens))
+            && steps(&self.rest_of_shell(last.tokens))
+                .iter()
+                .any(decides_by_variable);
         if accepts_some_statuses
+            || is_kept
             || handling.first().is_some_and(is_exit)
             || handling.iter().any(fails)
             || steps(last.tokens).iter().any(is_retry)
@@ -531,7 +537,11 @@ impl<'s, 'a> Script<'s, 'a> {
             if !self.needs_pipefail
                 && let Some(program) = program_that_would_fail(self.text)
             {
-                self.give_up(Obstacle::FailsUnderPipefail(program));
+                let ends_in_work = !steps(last.tokens).iter().all(reports);
+                self.give_up(Obstacle::FailsUnderPipefail {
+                    program,
+                    ends_in_work,
+                });
             }
             self.needs_pipefail = true;
         }

@@ -97,7 +97,11 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
 /// As in `JOB || failed=1`.
 pub(super) fn has_assignment_for_failure(job: &AndOr<'_>) -> bool {
     let handlers = job.tokens.splitn(2, |token| token.is(&["||"])).nth(1);
-    let mut commands = handlers.unwrap_or_default().split(ShellToken::is_control);
+    has_assignment(handlers.unwrap_or_default())
+}
+
+pub(super) fn has_assignment(tokens: &[ShellToken]) -> bool {
+    let mut commands = tokens.split(ShellToken::is_control);
     commands.any(|command| matches!(split_reserved(command).1, [word] if word.is_assignment()))
 }
 
@@ -136,11 +140,12 @@ pub(super) fn decides_status(step: &ShellStep) -> bool {
 fn exits_by_variable(command: &AndOr<'_>) -> bool {
     let steps = steps(command.tokens);
     let may_fail = |step: &ShellStep| is_exit(step) && !step.arguments().eq(["0"]);
-    let uses_variable = |step: &ShellStep| {
-        (is_exit_with_chosen_status(step) || is_test(step))
-            && step.words.iter().any(|word| word.text.contains('$'))
-    };
-    exits(command) && steps.iter().any(may_fail) && steps.iter().any(uses_variable)
+    exits(command) && steps.iter().any(may_fail) && steps.iter().any(decides_by_variable)
+}
+
+pub(super) fn decides_by_variable(step: &ShellStep) -> bool {
+    (is_exit_with_chosen_status(step) || is_test(step))
+        && step.words.iter().any(|word| word.text.contains('$'))
 }
 
 /// As in `JOB && break`.

@@ -5,7 +5,7 @@ use super::super::loop_list::{ShellOptions, unchecked_program};
 use super::super::main_program::position_of_work;
 use super::super::names::{first_program, name_of, name_of_work};
 use super::super::settled::{
-    decides_status, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
+    decides_status, exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
     sets_status_itself,
 };
 use super::super::unclear::job_of_find;
@@ -52,12 +52,11 @@ impl Script<'_, '_> {
         match cause {
             None => {}
             Some(
-                cause @ (Cause::Loop { .. } | Cause::LoopInPipe { .. } | Cause::ListOfLoop { .. }),
+                cause
+                @ (Cause::Loop { .. } | Cause::LostVariable { .. } | Cause::ListOfLoop { .. }),
             ) => {
-                // What was found around the loop gets its new entry once the loop is right.
-                if self.context.obstacle.is_none() {
-                    self.context.cause = None;
-                }
+                // What was found around the loop gets its advice once the loop is right.
+                (self.context.cause, self.context.obstacle) = (None, None);
                 self.found(cause);
                 self.give_up(Obstacle::UnclearJob);
             }
@@ -76,14 +75,17 @@ impl Script<'_, '_> {
         let job = &body[main];
         let is_loop = is_among("for until while", &command.tokens[0].text);
         let is_retried = is_loop && leaves_after_success(job);
-        let rest = shell::tokens(&self.text[span_of(command.tokens).end..]).unwrap_or_default();
         // As in `…; done; exit 1` and `…; done; [ -z "$failed" ]`.
-        let is_decided_later = steps(&rest)
-            .iter()
-            .any(|step| decides_status(step) || !reports(step));
-        if is_loop && is_in_pipe && has_assignment_for_failure(job) {
+        let later = steps(&self.rest_of_shell(command.tokens));
+        let is_decided_later =
+            !is_in_pipe && later.iter().any(|it| decides_status(it) || !reports(it));
+        if is_loop
+            && has_assignment_for_failure(job)
+            && !is_decided_later
+            && !body.iter().any(exits)
+        {
             let job = name_of_work(job);
-            self.found(Cause::LoopInPipe { job });
+            self.found(Cause::LostVariable { job });
         } else if is_decided_later && (is_retried || has_assignment_for_failure(job)) {
             self.work(&job.parts(), Position::Within);
         } else {
@@ -111,6 +113,17 @@ impl Script<'_, '_> {
             let job = name_of(Some(&step));
             self.found(Cause::ListOfLoop { job });
         }
+    }
+
+    /// Returns the tokens after a command that the same shell runs, so that they see its variables.
+    pub(super) fn rest_of_shell(&self, command: &[ShellToken]) -> Vec<ShellToken> {
+        let rest = shell::tokens(&self.text[span_of(command).end..]).unwrap_or_default();
+        let mut open = 1;
+        let within = rest.into_iter().take_while(|token| {
+            open += i32::from(token.is(&["("])) - i32::from(token.is(&[")"]));
+            open > 0
+        });
+        within.collect()
     }
 
     /// Returns what a `walk` through a part of the script finds first, and drops its changes.
