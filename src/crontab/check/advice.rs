@@ -17,6 +17,9 @@ use crate::crontab::read::variables::PREFER;
 use crate::crontab::write::exit_status::{Cause, Obstacle, WrongStatus, wrong_status};
 use crate::schedule::Preference;
 
+const SCRIPT_FOR_LOOP: &str =
+    "keep the key, and move the command into a script that fails if any round has failed";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
     pub note: LineNote,
@@ -121,11 +124,21 @@ fn describe(wrong: &WrongStatus) -> String {
              JOB & p=$!; …; wait $p"
                 .to_owned()
         }
-        Err(Obstacle::OtherShell(program)) => format!(
-            "that happens in the shell that {program} starts, so keep the key, and make that shell \
-             exit with the status of the job; if no part of a pipe fails in a good run, \
-             bash -o pipefail -c does so"
-        ),
+        Err(Obstacle::OtherShell { program, has_pipe }) => {
+            let mut text = format!(
+                "that happens in the shell that {program} starts, so keep the key, and make that \
+                 shell exit with the status of the job"
+            );
+            if *has_pipe {
+                text += "; if no part of a pipe fails in a good run, bash -o pipefail -c does so";
+            }
+            text
+        }
+        Err(Obstacle::TooIntricate)
+            if matches!(wrong.cause, Cause::Loop { .. } | Cause::LostVariable { .. }) =>
+        {
+            SCRIPT_FOR_LOOP.to_owned()
+        }
         Err(Obstacle::TooIntricate) => {
             "keep the key, and move the command into a script that exits with the status of the job"
                 .to_owned()
@@ -166,19 +179,14 @@ fn remedy_in_outline(cause: &Cause) -> String {
                     and move the request to --on-success once every host has dblock 0.2.4 or newer"
                 .to_owned();
         }
-        // The brackets keep what is added within a guard or a pipe before it. Braces also keep variables.
+        // The braces keep what is added within a guard or a pipe before it.
         Cause::ListOfLoop { job } => {
             return format!(
-                "if {job} prints something in each good run, keep the key, and write the loop with \
-                 these braces: {{ list=$(…); for … in ${{list:?}}; do …; done; }}"
+                "if {job} succeeds and prints something in each good run, keep the key, and write \
+                 the loop with these braces: {{ list=$(…) && for … in ${{list:?}}; do …; done; }}"
             );
         }
-        Cause::Loop { job } | Cause::LostVariable { job } => {
-            return format!(
-                "if {job} is the job, keep the key, and write the loop with all these brackets: \
-                 (rc=0; LOOP; do {{ JOB || rc=$?; }}; done; exit $rc)"
-            );
-        }
+        Cause::Loop { .. } | Cause::LostVariable { .. } => return SCRIPT_FOR_LOOP.to_owned(),
         Cause::StatusInDoubleQuotes => {
             return "keep the key, and write \\$ for each $ that the script itself is to replace"
                 .to_owned();

@@ -95,6 +95,12 @@ const REPLACEMENTS: &str = r#"
     JOB; date >stamp                   => -- /bin/sh -c 'JOB; s=$?; date >stamp || s=$?; exit $s'
     { . ./env; JOB; } && curl u/$ID    => -- /bin/sh -c '{ . ./env; JOB; } && { curl u/$ID || true; }'
     JOB >log; grep ERROR log || true   => -- /bin/sh -c 'JOB >log; s=$?; grep ERROR log || true; exit $s'
+    for d in a b; do JOB $d && rm $d; done => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d && rm $d || loop_status=$?; done && (exit $loop_status); }'
+    cd /srv && for s in *; do [ -f $s ] && JOB $s; done >log => -- /bin/sh -c 'cd /srv && { loop_status=0; for s in *; do [ -f $s ] && { JOB $s || loop_status=$?; }; done >log && (exit $loop_status); }'
+    mysql | while read d; do dump $d | gzip >$d; done => -- bash -o pipefail -c 'mysql | { loop_status=0; while read d; do dump $d | gzip >$d || loop_status=$?; done && (exit $loop_status); }'
+    for d in a b; do JOB $d; done | ts => -- bash -o pipefail -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); } | ts'
+    for d in a b; do JOB $d; done; curl u/$? => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); }; s=$?; curl u/$s; exit $s'
+    for d in a b; do JOB $d; done && curl u => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); } && { curl u || true; }'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -317,17 +323,25 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         docker stop a; tar cf b c; docker start a => of the last docker, not of the first
         rsync a b; rm c; rsync d e             => of the last rsync, not of the first
         until JOB; do sleep 9; done            =>
-        for d in $(psql -l); do JOB $d || exit; done => if psql prints something in each good run
+        for d in $(psql -l); do JOB $d || exit; done => if psql succeeds and prints something in each good run
         set -e; for d in a `/opt/list`; do JOB $d; done => ignores the exit status of list
         for d in $(mysql | tail -n +2); do JOB $d || exit; done => ignores the exit status of mysql
         l=$(mysql | tail) || exit; for d in $l; do JOB $d || exit; done => ignores the exit status of mysql
         l=$(psql -l); for d in $l; do JOB $d || exit; done => ignores the exit status of psql
         l=$(psql) || echo no; for d in $l; do JOB $d || exit; done => ignores the exit status of psql
         bash -c 'while read d; do JOB $d || exit; done <<<"$(psql -l)"' => ignores the exit status of psql
-        mysql | while read d; do JOB $d; done  => of job only in the loop's last round
+        for d in a b; do JOB $d || e=1; done; curl u/$e => fails if any round has failed
+        for d in a b; do JOB $d || e=1; done; [ -z "$e" ] || mail ops => fails if any round has failed
+        for d in a b; do JOB $d || e=1; done; /opt/other => fails if any round has failed
+        for d in a b; do for e in c; do JOB; done; done => fails if any round has failed
+        for d in a b; do JOB $d; e=$((e+$?)); done; exit $e =>
+        for d in a b; do JOB $d; s=$?; done; exit $s => into a script
+        for d in $(psql); do JOB $d; done      => write instead
+        ssh db 'for d in $(psql); do JOB $d || exit; done' => ignores the exit status of psql
+        ssh db "bash -c 'JOB; s=$?; exit $s'"  => write \$ for each $
         s=0; mysql | while read d; do JOB $d || s=$?; done; exit $s => its own shell does not exit with that
         s=0; (for d in a b; do JOB $d || s=$?; done); exit $s => its own shell does not exit with that
-        mysql | grep -v a | while read d; do JOB $d; done => of job only in the loop's last round
+        mysql | grep -v a | while read d; do JOB $d; done => JOB >FILE && …
         mysql | grep -v a | (s=0; while read d; do JOB $d || s=$?; done; exit $s) => JOB >FILE && …
         mysql >l && grep -v a l | (s=0; while read d; do JOB $d || s=$?; done; exit $s) =>
         (rc=0; for d in a b; do [ -f $d ] && { JOB $d || rc=$?; }; done; exit $rc) =>
@@ -338,7 +352,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB || ssh db "/opt/page $?"           => is the job, keep
         mysql | (s=0; while read d; do JOB $d || s=$?; done; exit $s) => write instead
         cd /srv && (s=0; for d in a b; do JOB $d || s=$?; done; exit $s) =>
-        { list=$(mysql | tail); for d in ${list:?}; do JOB $d || exit; done; } =>
+        { list=$(mysql | tail) && for d in ${list:?}; do JOB $d || exit; done; } =>
         l=$(mysql | grep -v sys) || exit; for d in $l; do JOB $d || exit; done =>
         l=$(cd /srv && psql) || exit; for d in $l; do JOB $d || exit; done =>
         for d in $(psql || true); do JOB $d || exit; done =>

@@ -55,6 +55,12 @@ pub(in crate::crontab) fn wrong_status(
     let span = span_of(locked.command);
     let mut context = Context::new(job, host, locked.option("on-success").is_none());
     let command = Script::rewrite_outermost(&job.command[span.clone()], &mut context);
+    // Only the user knows whether a list may be empty. So that waits until the rest has its new entry.
+    if context.cause.is_none() {
+        let job = context.program_behind_list.take()?;
+        (context.cause, context.obstacle) =
+            (Some(Cause::ListOfLoop { job }), Some(Obstacle::UnclearJob));
+    }
     let cause = context.cause?;
     let needs_on_success = context.hook.is_some() && context.obstacle.is_none();
     let entry = match context.obstacle {

@@ -37,7 +37,7 @@ pub(in crate::crontab) enum Obstacle {
     /// Several commands run at the same time.
     Parallel,
     /// The status gets lost in a shell that this program starts, in a container or on another host.
-    OtherShell(String),
+    OtherShell { program: String, has_pipe: bool },
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,
 }

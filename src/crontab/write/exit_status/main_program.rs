@@ -1,7 +1,7 @@
 //! Which command of a list is its main program.
 
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
-use crate::crontab::read::shell::{ShellToken, TokenKind};
+use crate::crontab::read::shell::TokenKind;
 use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::AndOr;
 
@@ -24,11 +24,4 @@ pub(super) fn position_of_reported_job(list: &[AndOr<'_>]) -> Option<usize> {
 pub(super) fn reads_status(command: &AndOr<'_>) -> bool {
     let mut words = (command.tokens.iter()).take_while(|it| !it.is(&[";", "&&", "||"]));
     words.any(|word| word.kind == TokenKind::Expanded && word.text.contains("$?"))
-}
-
-/// Returns whether a script has a `$?` after some work of its own, to which that then refers.
-pub(super) fn reads_status_of_work(script: &[ShellToken]) -> bool {
-    let mut commands = script.split(ShellToken::is_control);
-    commands.any(|command| !steps(command).iter().all(reports))
-        && commands.flatten().any(|word| word.text.contains("$?"))
 }

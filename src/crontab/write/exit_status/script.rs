@@ -1,5 +1,6 @@
 //! Walks through one shell script, and makes each construct around its main program keep the status.
 
+mod loops;
 mod nested;
 
 use std::ops::Range;
@@ -7,7 +8,7 @@ use std::ops::Range;
 use super::cause::{Assumptions, Cause, Obstacle};
 use super::hook;
 use super::later::{Fate, can_add_status, fate_of_status};
-use super::main_program::{position_of_reported_job, reads_status_of_work};
+use super::main_program::position_of_reported_job;
 use super::names::{first_program, main_program, name_of_last_status, name_of_work, names_of_work};
 use super::pipefail::{differs_in_bash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
@@ -41,6 +42,8 @@ pub(super) struct Context<'a> {
     pub cause: Option<Cause>,
     pub obstacle: Option<Obstacle>,
     pub assumptions: Assumptions,
+    /// The program whose failure leaves a loop without its list.
+    pub program_behind_list: Option<String>,
     /// The command for `--on-success`.
     pub hook: Option<String>,
 }
@@ -55,6 +58,7 @@ impl<'a> Context<'a> {
             cause: None,
             obstacle: None,
             assumptions: Assumptions::default(),
+            program_behind_list: None,
             hook: None,
         }
     }
@@ -170,7 +174,12 @@ impl<'s, 'a> Script<'s, 'a> {
         };
         let written = &self.text[call.script.span.clone()];
         let is_replaced_early = shell::with_variable_for_status(written, self.variable) != written;
-        if is_replaced_early && reads_status_of_work(&tokens) {
+        // In `JOB; sh -c "notify $?"`, that is intended.
+        let follows_own_command = text
+            .split("$?")
+            .next()
+            .is_some_and(|it| it.contains([';', '|', '&']));
+        if is_replaced_early && follows_own_command {
             self.found(Cause::StatusInDoubleQuotes);
             return self.give_up(Obstacle::UnclearJob);
         }

@@ -1,18 +1,13 @@
 //! The parts of a script in which dblock finds a wrong status, but rewrites nothing.
 
 use super::super::cause::{Cause, Obstacle};
-use super::super::loop_list::{ShellOptions, unchecked_program};
 use super::super::main_program::position_of_work;
-use super::super::names::{first_program, name_of, name_of_work};
-use super::super::settled::{
-    decides_status, exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
-    sets_status_itself,
-};
+use super::super::names::first_program;
 use super::super::unclear::job_of_find;
+use super::loops::is_loop;
 use super::{Context, Position, Script};
-use crate::crontab::judge::roles::reports;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{indirect_shell_call, is_among, steps};
+use crate::crontab::read::steps::indirect_shell_call;
 use crate::crontab::read::syntax::{AndOr, Command, span_of};
 
 impl Script<'_, '_> {
@@ -32,86 +27,43 @@ impl Script<'_, '_> {
             script.shell_call(&call, Position::EndOfShell);
         });
         if let Some(cause) = cause {
+            self.give_up(match cause {
+                Cause::StatusInDoubleQuotes => Obstacle::UnclearJob,
+                _ => Obstacle::OtherShell {
+                    program: first_program(command),
+                    has_pipe: call.script.text.replace("||", "").contains('|'),
+                },
+            });
             self.found(cause);
-            self.give_up(Obstacle::OtherShell(first_program(command)));
         }
     }
 
-    /// Looks into `if`, `case` and loops. A status can get lost in too many ways there to rewrite them.
+    /// Looks into `if`, `case` and loops. A status can get lost in too many ways there to rewrite any
+    /// but the simplest loop.
     pub(super) fn compound(
         &mut self,
         command: &Command<'_>,
         bodies: &[Vec<AndOr<'_>>],
         is_in_pipe: bool,
     ) {
-        let cause = self.cause_within(|script| {
-            for body in bodies {
-                script.body(command, body, is_in_pipe);
-            }
-        });
-        match cause {
-            None => {}
-            Some(
-                cause
-                @ (Cause::Loop { .. } | Cause::LostVariable { .. } | Cause::ListOfLoop { .. }),
-            ) => {
-                // What was found around the loop gets its advice once the loop is right.
-                (self.context.cause, self.context.obstacle) = (None, None);
-                self.found(cause);
-                self.give_up(Obstacle::UnclearJob);
-            }
-            Some(cause) => {
-                self.found(cause);
-                self.give_up(Obstacle::TooIntricate);
-            }
-        }
-    }
-
-    /// Looks into a branch of a compound command, or the body of a loop.
-    fn body(&mut self, command: &Command<'_>, body: &[AndOr<'_>], is_in_pipe: bool) {
-        let Some(main) = position_of_work(body) else {
-            return;
-        };
-        let job = &body[main];
-        let is_loop = is_among("for until while", &command.tokens[0].text);
-        let is_retried = is_loop && leaves_after_success(job);
-        // As in `…; done; exit 1` and `…; done; [ -z "$failed" ]`.
-        let later = steps(&self.rest_of_shell(command.tokens));
-        let is_decided_later =
-            !is_in_pipe && later.iter().any(|it| decides_status(it) || !reports(it));
-        if is_loop
-            && has_assignment_for_failure(job)
-            && !is_decided_later
-            && !body.iter().any(exits)
+        if is_loop(command)
+            && let [body] = bodies
         {
-            let job = name_of_work(job);
-            self.found(Cause::LostVariable { job });
-        } else if is_decided_later && (is_retried || has_assignment_for_failure(job)) {
-            self.work(&job.parts(), Position::Within);
-        } else {
-            self.list(body, Position::Within);
-            let is_declared = self.stops_at_failure_of(job)
-                || sets_status_itself(&body[main..])
-                || body.last().is_some_and(ignores_all_failures);
-            if is_loop && !is_retried && !is_declared {
-                let job = name_of_work(job);
-                self.found(Cause::Loop { job });
-            }
+            return self.walk_loop(command, body, is_in_pipe);
         }
-        if is_loop && !(is_retried && is_decided_later) {
-            self.list_of_loop(command);
+        for body in bodies
+            .iter()
+            .filter(|body| position_of_work(body).is_some())
+        {
+            self.without_entry(|script| script.list(body, Position::Within));
         }
     }
 
-    fn list_of_loop(&mut self, command: &Command<'_>) {
-        let before = shell::tokens(&self.text[..span_of(command.tokens).start]).unwrap_or_default();
-        let options = ShellOptions {
-            has_errexit: self.has_errexit,
-            has_pipefail: self.has_pipefail,
-        };
-        if let Some(step) = unchecked_program(command.tokens, &before, options) {
-            let job = name_of(Some(&step));
-            self.found(Cause::ListOfLoop { job });
+    /// Keeps what a `walk` through a part of the script finds, but none of its changes.
+    pub(super) fn without_entry(&mut self, walk: impl FnOnce(&mut Script<'_, '_>)) {
+        if let Some(cause) = self.cause_within(walk) {
+            self.found(cause);
+            self.give_up(Obstacle::TooIntricate);
         }
     }
 
@@ -127,12 +79,17 @@ impl Script<'_, '_> {
     }
 
     /// Returns what a `walk` through a part of the script finds first, and drops its changes.
-    fn cause_within(&self, walk: impl FnOnce(&mut Script<'_, '_>)) -> Option<Cause> {
+    fn cause_within(&mut self, walk: impl FnOnce(&mut Script<'_, '_>)) -> Option<Cause> {
         let mut context = Context::new(self.context.job, self.context.host, false);
         context.is_on_this_host = self.context.is_on_this_host;
         let mut script = Script::new(self.text, &mut context, self.depth);
         (script.has_pipefail, script.has_errexit) = (self.has_pipefail, self.has_errexit);
         walk(&mut script);
+        self.context.program_behind_list = self
+            .context
+            .program_behind_list
+            .take()
+            .or(context.program_behind_list);
         context.cause
     }
 }

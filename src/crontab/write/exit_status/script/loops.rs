@@ -1,0 +1,120 @@
+//! Loops, which have the status of their last round.
+
+use super::super::cause::{Cause, Obstacle};
+use super::super::loop_list::{ShellOptions, unchecked_program};
+use super::super::main_program::{position_of_work, reads_status};
+use super::super::names::{name_of, name_of_work};
+use super::super::settled::{
+    decides_status, exits, has_assignment_for_failure, ignores_all_failures,
+    is_exit_with_chosen_status, leaves_after_success, sets_status_itself,
+};
+use super::{Position, Script};
+use crate::crontab::judge::roles::reports;
+use crate::crontab::read::shell::{self, ShellToken};
+use crate::crontab::read::steps::{is_among, steps};
+use crate::crontab::read::syntax::{AndOr, Command, span_of};
+
+/// The variable that keeps the status of a failed round.
+const VARIABLE: &str = "loop_status";
+
+pub(super) fn is_loop(command: &Command<'_>) -> bool {
+    is_among("for until while", &command.tokens[0].text)
+}
+
+impl Script<'_, '_> {
+    pub(super) fn walk_loop(
+        &mut self,
+        command: &Command<'_>,
+        body: &[AndOr<'_>],
+        is_in_pipe: bool,
+    ) {
+        let Some(main) = position_of_work(body) else {
+            return;
+        };
+        let (job, name) = (&body[main], name_of_work(&body[main]));
+        // In a pipe, the loop has a shell of its own.
+        let mut later = steps(&self.rest_of_shell(command.tokens));
+        later.retain(|_| !is_in_pipe);
+        if leaves_after_success(job) {
+            // As in `…; done; exit 1`, or a loop that only waits for something before the job.
+            if later.iter().any(|it| decides_status(it) || !reports(it)) {
+                return self.without_entry(|script| script.work(&job.parts(), Position::Within));
+            }
+            self.without_entry(|script| script.list(body, Position::Within));
+        } else if notes_failure(&body[main..]) && !body[main..].iter().any(exits) {
+            // As in `…; done; exit $failed` and `…; done; [ -z "$failed" ]`.
+            if !later.iter().any(is_exit_with_chosen_status)
+                && !later.last().is_some_and(decides_status)
+            {
+                // Advice about what is around the loop would not help.
+                self.context.cause = None;
+                self.found(Cause::LostVariable { job: name });
+                self.give_up(Obstacle::TooIntricate);
+            }
+            self.without_entry(|script| script.work(&job.parts(), Position::Within));
+        } else if self.stops_at_failure_of(job)
+            || sets_status_itself(&body[main..])
+            || body.last().is_some_and(ignores_all_failures)
+        {
+            self.without_entry(|script| script.list(body, Position::Within));
+        } else if main + 1 == body.len() && self.can_keep_failed_round(job) {
+            self.work(&job.parts(), Position::Within);
+            self.found(Cause::Loop { job: name });
+            self.keep_failed_round(command, job);
+        } else {
+            self.without_entry(|script| script.list(body, Position::Within));
+            self.found(Cause::Loop { job: name });
+            self.give_up(Obstacle::TooIntricate);
+        }
+        self.note_program_behind_list(command);
+    }
+
+    fn can_keep_failed_round(&self, job: &AndOr<'_>) -> bool {
+        let parts = job.parts();
+        let has_inner_loop = job.tokens.iter().any(|token| token.text == "done");
+        parts.pings.is_empty()
+            && parts.handlers.is_empty()
+            && job.ampersand.is_none()
+            && !has_inner_loop
+            && !self.has_errexit
+            && !self.text.contains(VARIABLE)
+    }
+
+    /// Turns `LOOP; do JOB; done` into `{ v=0; LOOP; do JOB || v=$?; done && (exit $v); }`. In braces, that is still
+    /// one command for a pipe or an `&&` around it, and the loop keeps its variables.
+    fn keep_failed_round(&mut self, command: &Command<'_>, job: &AndOr<'_>) {
+        let parts = job.parts();
+        let (whole, end) = (span_of(command.tokens), span_of(job.tokens).end);
+        self.edits.insert(whole.start, format!("{{ {VARIABLE}=0; "));
+        self.edits.insert(end, format!(" || {VARIABLE}=$?"));
+        // A test before the job may fail in a good round.
+        if parts.preparation.iter().any(|it| it.has_test()) {
+            self.edits.insert(span_of(parts.work[0].tokens).start, "{ ");
+            self.edits.insert(end, "; }");
+        }
+        // The loop itself fails if it cannot open its files.
+        self.edits
+            .insert(whole.end, format!(" && (exit ${VARIABLE}); }}"));
+    }
+
+    fn note_program_behind_list(&mut self, command: &Command<'_>) {
+        let before = shell::tokens(&self.text[..span_of(command.tokens).start]).unwrap_or_default();
+        let options = ShellOptions {
+            has_errexit: self.has_errexit,
+            has_pipefail: self.has_pipefail,
+        };
+        if let Some(step) = unchecked_program(command.tokens, &before, options) {
+            self.context
+                .program_behind_list
+                .get_or_insert(name_of(Some(&step)));
+        }
+    }
+}
+
+/// Returns whether a list that begins with the job records its failure in a variable, in a way that a later
+/// round does not undo. `JOB || failed=1` and `JOB; sum=$((sum + $?))` do, and `JOB; s=$?` does not.
+fn notes_failure(list: &[AndOr<'_>]) -> bool {
+    let is_lasting = |word: &ShellToken| word.is_assignment() && !word.text.ends_with("=$?");
+    let notes_status = |next: &AndOr<'_>| reads_status(next) && next.tokens.iter().any(is_lasting);
+    has_assignment_for_failure(&list[0]) || list.get(1).is_some_and(notes_status)
+}
