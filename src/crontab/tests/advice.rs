@@ -101,6 +101,7 @@ const REPLACEMENTS: &str = r#"
     for d in a b; do JOB $d; done | ts => -- bash -o pipefail -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); } | ts'
     for d in a b; do JOB $d; done; curl u/$? => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); }; s=$?; curl u/$s; exit $s'
     for d in a b; do JOB $d; done && curl u => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); } && { curl u || true; }'
+    grep -v a l >m && JOB m | gzip >d  => -- bash -o pipefail -c 'grep -v a l >m && JOB m | gzip >d'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -226,6 +227,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB &                                  => of the shell, not of job in the background
         JOB && curl https://a                  => every host has dblock 0.2.4
         JOB | grep -v noise | logger           => with pipefail, grep could
+        { grep -q a f && JOB; } | logger       => with pipefail, grep could
         JOB | head -5                          => with pipefail, head could
         JOB & /opt/other & wait                => an entry of its own
         JOB || echo no && /opt/more            => into a script

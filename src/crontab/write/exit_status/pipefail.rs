@@ -6,6 +6,7 @@ use crate::crontab::judge::doubts::FILTERS;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
+use crate::crontab::read::syntax;
 
 /// The shells that are certain to have it.
 const SHELLS: &str = "ash bash ksh zsh";
@@ -33,7 +34,13 @@ pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
     let inner = assignments
         .flat_map(|word| shell::substitutions(&word.text))
         .flat_map(|it| steps(&it));
-    let culprit = steps(&tokens).into_iter().chain(inner).find(would_fail)?;
+    let list = syntax::parse(&tokens).unwrap_or_default();
+    let pipelines = list.iter().flat_map(|it| &it.pipelines);
+    // The option changes nothing for a program that stands alone.
+    let affected = pipelines
+        .map(|it| steps(it.tokens))
+        .filter(|steps| steps.len() > 1);
+    let culprit = affected.flatten().chain(inner).find(would_fail)?;
     Some(culprit.program().to_owned())
 }
 

@@ -160,9 +160,10 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
         // A suspicion is voiced once, and stands for as long as its cause.
         Some(Mistake::StagingSharesTheKey) => {
             // A host's own name delays that, as below.
-            let limit = match story.has_host_name_in_commands() {
-                true => story.trouble.end,
-                false => story.trouble.start + time_to_notice(story),
+            let limit = if story.has_host_name_in_commands() {
+                story.trouble.end
+            } else {
+                story.trouble.start + time_to_notice(story)
             };
             (record.suspected.iter()).any(|at| (story.trouble.start..=limit).contains(at))
         }
