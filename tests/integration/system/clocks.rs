@@ -54,7 +54,7 @@ macro_rules! under_a_false_clock {
 under_a_false_clock!(
     small_steps_of_the_servers_clock_change_nothing,
     a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key,
-    a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in,
+    slow_a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in,
     a_server_clock_set_back_makes_leases_longer_until_they_are_renewed,
 );
 
@@ -329,7 +329,7 @@ fn a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key(
 }
 
 /// A documented limit, which dblock cannot prevent.
-fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in(
+fn slow_a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in(
     store: &TestStore<'_>,
     clock: &FalseClock,
 ) {
