@@ -97,17 +97,13 @@ impl Observer<'_> {
 
 #[cfg(test)]
 mod tests {
+    use crate::schedule::Mismatch;
     use crate::schedule::fixtures::{TestKey, start_of_line};
-    use crate::schedule::{Mismatch, Trigger};
 
     /// Plays three nights. The first host of each line runs the job.
     fn mismatch_of(at_two: &[&str], later: &[&str]) -> Option<Mismatch> {
-        mismatch_after([(at_two, later); 3])
-    }
-
-    fn mismatch_after(nights: [(&[&str], &[&str]); 3]) -> Option<Mismatch> {
         let mut key = TestKey::default();
-        for (day, (at_two, later)) in (1..).zip(nights) {
+        for day in 1..=3 {
             for (minute, hosts) in [(0, at_two), (45, later)] {
                 let fields = format!("{minute} 2 * * *");
                 let start = |host| start_of_line(host, &fields, day * 1440 + 120 + minute);
@@ -124,26 +120,6 @@ mod tests {
     fn hosts_that_have_both_lines_do_not_disagree_whichever_runs_them() {
         assert_eq!(mismatch_of(&["a"], &["a"]), None);
         assert_eq!(mismatch_of(&["a", "b"], &["b", "a"]), None);
-    }
-
-    #[test]
-    fn a_host_that_misses_its_second_line_twice_causes_no_disagreement() {
-        let nights: [(&[_], &[_]); 3] = [(&["a"], &["a"]), (&["b"], &["a"]), (&["c"], &["a"])];
-        assert_eq!(mismatch_after(nights), None);
-    }
-
-    #[test]
-    fn a_run_by_hand_does_not_hide_a_disagreement() {
-        let mut key = TestKey::default();
-        let mut by_hand = start_of_line("b", "45 2 * * *", 600);
-        by_hand.trigger = Trigger::Terminal;
-        key.run(&by_hand, 0);
-        for day in 1..=2 {
-            key.run(&start_of_line("a", "0 2 * * *", day * 1440 + 120), 0);
-            key.run(&start_of_line("b", "45 2 * * *", day * 1440 + 165), 0);
-        }
-        let mismatch = key.state(2 * 1440 + 180).advice().mismatch();
-        assert!(matches!(mismatch, Some(Mismatch::Hosts { .. })));
     }
 
     #[test]

@@ -19,23 +19,11 @@ impl Advice<'_> {
             return None;
         }
         let latest = pairs.rev().take(2).find(|pair| is_repeat(pair))?;
-        let have_same_fields = latest[0].stamp.line == latest[1].stamp.line;
-        // One host has lately started both lines. On the other days it may have been off for the second.
-        let is_wanted =
-            |it: &DueRecord| it.stamp.line == latest[1].stamp.line && self.is_from_second_line(it);
-        if !have_same_fields && self.job.records.due_times().iter().any(is_wanted) {
-            return None;
-        }
         let runs = latest.iter().map(|run| (run.host.clone(), run.stamp.at));
         Some(Mismatch::Hosts {
             runs: runs.collect(),
-            have_same_fields,
+            have_same_fields: latest[0].stamp.line == latest[1].stamp.line,
         })
-    }
-
-    /// The journal marks such a start like one by a person. But a person seldom starts a job on time.
-    fn is_from_second_line(&self, record: &DueRecord) -> bool {
-        record.is_intended() && !self.job.is_past_grace(record.stamp.at, record.started())
     }
 
     /// Returns the due times with a success, apart from those that a person or a wrong clock began.

@@ -234,12 +234,12 @@ impl Story {
         let (_, due) = self.intended[self.random.usize(..self.intended.len())];
         self.store_away = due - SECOND..due + 2 * MINUTE;
         let (random, quirk) = (&mut self.random, self.quirk);
-        // Not in the manual of 0.2.3: two lines are a MISMATCH if, two nights in a row, the host that has run the
-        // first is off for the second.
+        // Not in the manual of 0.2.3: two lines are a MISMATCH if, on two of three nights, the host that has run
+        // the first is off for the second. Older hosts say so too, and a new one must not contradict them.
         let is_needed = |start: &Start| {
             quirk == Quirk::SecondLineAtNight
                 && start.line.job == 1
-                && start.intent.1 / DAY % 2 == 0
+                && start.intent.1 / DAY % 3 > 0
         };
         self.starts
             .retain(|start| start.line.host.number == 0 || random.u8(..10) > 0 || is_needed(start));
