@@ -54,10 +54,22 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
 /// something else, succeed, and so end its incident.
 const SET_VARIABLES: &str = "first export any variables that the job needs";
 
+/// Returns what to do before a command that runs a job which the store knows no start of.
+fn precautions(facts: Facts<'_>) -> String {
+    // A restore, or an edit of the times, can hide the one start that the user allows.
+    if facts.past.details.has_at_most_once() {
+        format!(
+            "it has --at-most-once, so make sure that no host has begun this work; {SET_VARIABLES}"
+        )
+    } else {
+        SET_VARIABLES.to_owned()
+    }
+}
+
 /// Returns the step that runs a job for which no host has tried.
 pub(super) fn run_untried_job(facts: Facts<'_>) -> Option<FollowUp> {
     let command = run_line(facts, facts.last_runner()?, false)?;
-    Some(FollowUp::only_on_card("run it", command).with_effect(SET_VARIABLES))
+    Some(FollowUp::only_on_card("run it", command).with_effect(&precautions(facts)))
 }
 
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe
@@ -137,7 +149,7 @@ impl<'a> Rerun<'a> {
         let command = self.who.and_then(|who| run_line(facts, who, false));
         let mut effect = self.circumstances.join(", ");
         if command.is_some() && facts.schedule.is_some() {
-            effect += &format!("; {SET_VARIABLES}");
+            effect += &format!("; {}", precautions(facts));
         }
         let diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),

@@ -78,11 +78,8 @@ pub(crate) struct RunLine<'a> {
 
 impl RunLine<'_> {
     fn options(&self) -> Vec<String> {
-        let is_limit = |option: &String| option == "--at-most-once";
-        let mut own = self.details.options.clone();
         let Some((every, grace)) = &self.schedule else {
-            own.retain(|option| !is_limit(option));
-            return own;
+            return self.details.options_without_at_most_once();
         };
         let every = match every {
             Every::Calendar(calendar) => calendar.to_string(),
@@ -92,10 +89,10 @@ impl RunLine<'_> {
         if let Some(grace) = grace {
             options.extend(["--grace".to_owned(), duration_word(*grace)]);
         }
-        if self.may_start_twice || !own.iter().any(is_limit) {
+        if self.may_start_twice || !self.details.has_at_most_once() {
             options.extend(["--trigger", "manual"].map(str::to_owned));
         }
-        [options, own].concat()
+        [options, self.details.options.clone()].concat()
     }
 }
 

@@ -22,7 +22,22 @@ pub(crate) struct RunDetails {
     pub zone: Option<String>,
 }
 
+const AT_MOST_ONCE: &str = "--at-most-once";
+
 impl RunDetails {
+    pub(crate) fn has_at_most_once(&self) -> bool {
+        self.options.iter().any(|option| option == AT_MOST_ONCE)
+    }
+
+    pub(crate) fn options_without_at_most_once(&self) -> Vec<String> {
+        Vec::from_iter(
+            self.options
+                .iter()
+                .filter(|it| *it != AT_MOST_ONCE)
+                .cloned(),
+        )
+    }
+
     #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
     pub(crate) fn from_json(json: &str) -> Self {
         super::codec::decode(json)

@@ -227,6 +227,11 @@ fn only_advice_that_warns_of_it_overrides_at_most_once() {
         not_tried.contains("--at-most-once -- ") && !not_tried.contains("--trigger"),
         "{not_tried}"
     );
+    // The store may have lost a start in a restore.
+    assert!(
+        not_tried.contains("so make sure that no host"),
+        "{not_tried}"
+    );
 
     fleet.cron(&options, "exit 3").wait().code(3);
     let failed = card("01-05 09:05");

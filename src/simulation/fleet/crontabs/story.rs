@@ -237,9 +237,7 @@ impl Story {
         // Not in the manual of 0.2.3: two lines are a MISMATCH if, on two of three nights, the host that has run
         // the first is off for the second. Older hosts say so too, and a new one must not contradict them.
         let is_needed = |start: &Start| {
-            quirk == Quirk::SecondLineAtNight
-                && start.line.job == 1
-                && start.intent.1 / DAY % 3 > 0
+            quirk == Quirk::SecondLineAtNight && start.line.job == 1 && start.intent.1 / DAY % 3 > 0
         };
         self.starts
             .retain(|start| start.line.host.number == 0 || random.u8(..10) > 0 || is_needed(start));
