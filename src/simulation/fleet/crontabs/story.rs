@@ -170,6 +170,22 @@ impl Story {
         self.naming == Naming::DatabaseServers
     }
 
+    /// Returns whether a host gets a new release within a span, or a new weekday for its command.
+    pub(in crate::simulation::fleet) fn may_change_command_in(&self, span: Range<i64>) -> bool {
+        let mut within = self
+            .starts
+            .iter()
+            .filter(|start| (span.start..=span.end).contains(&start.at));
+        let first = within.next().map(|start| &start.command);
+        let has_new_weekday = self.style.by_start == ByStart::Weekday
+            && within.any(|start| Some(&start.command) != first);
+        has_new_weekday
+            || self
+                .starts
+                .iter()
+                .any(|start| span.contains(&start.line.deployed))
+    }
+
     /// Returns whether the hosts' commands may not differ as before for days within a span: a host is off, the
     /// mistake begins or ends, or they name the weekday.
     pub(in crate::simulation::fleet) fn may_hide_difference_in(&self, span: Range<i64>) -> bool {

@@ -96,15 +96,13 @@ fn check_one_job_is_not_called_two(story: &Story, record: &Record) -> Result<(),
         return Ok(());
     }
     let mut notices = mail(record).chain(diagnoses(record));
-    // Not in the manual of 0.2.3: a host that gets a new release between two starts for one due time has started two
+    // Not in the manual of 0.2.3: a host whose command changes between two starts for one due time has started two
     // commands. The store does not record whether it was the same host the next time.
-    let follows_deployment = |at: i64| {
-        let lately = at - 4 * story.period..at;
-        let mut lines = story.starts.iter().map(|start| &start.line);
+    let follows_change = |at: i64| {
         story.mistake == Some(Mistake::FieldsMoreOften)
-            && lines.any(|line| lately.contains(&line.deployed))
+            && story.may_change_command_in(at - 4 * story.period..at)
     };
-    match notices.find(|notice| notice.text.contains(TWO_JOBS) && !follows_deployment(notice.at)) {
+    match notices.find(|notice| notice.text.contains(TWO_JOBS) && !follows_change(notice.at)) {
         Some(notice) => notice.violates((5, "one job was called two")),
         None => Ok(()),
     }
