@@ -9,7 +9,7 @@ use super::decision::start::Trigger;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now, State, to_millis};
-use crate::records::{Resolved, ScheduleRow, mark_gap_notified};
+use crate::records::{Resolved, ScheduleRow, Stamp, mark_gap_notified};
 use crate::system::moment::StoreTime;
 
 /// Settles the due times that are in trouble. Returns the lease of a job that is running instead.
@@ -37,7 +37,7 @@ pub(crate) fn resolve(
     let resolved = Resolved {
         by,
         reason,
-        due: due.stamp(),
+        due: job.stamp_to_resolve(&due),
         is_interval: due.is_interval(),
         since: job.end_of_a_success_for(&due),
         last_due: job.last_success_before(&due.following()),
@@ -78,6 +78,16 @@ impl ScheduledJob {
             latest
         } else {
             Due::starting_at(self.every(), latest.previous)
+        }
+    }
+
+    /// A person may try an interval job out before it is due. If that run has failed, its resolution covers
+    /// as little as its success would have, so that it does not cancel the scheduler's next run.
+    fn stamp_to_resolve(&self, due: &Due) -> Stamp {
+        let is_early = due.is_interval() && due.at.taken_as_store_time() < self.due_at();
+        match self.records.last_tried_due() {
+            Some(tried) if is_early && tried.stamp.at == due.at => tried.stamp,
+            _ => due.stamp(),
         }
     }
 

@@ -157,12 +157,13 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
     match story.mistake {
         // A suspicion is voiced once, and stands for as long as its cause.
         Some(Mistake::StagingSharesTheKey) => {
-            // A host's own name delays that, as below.
-            let limit = if story.has_host_name_in_commands() {
-                story.trouble.end
-            } else {
-                story.trouble.start + time_to_notice(story)
-            };
+            // Not in the manual of 0.2.3: a host's own name delays that, as below, and so does a deployment.
+            let mut limit = story.trouble.start + time_to_notice(story);
+            if story.has_host_name_in_commands()
+                || story.may_change_command_in(story.trouble.start..limit)
+            {
+                limit = story.trouble.end;
+            }
             (record.suspected.iter()).any(|at| (story.trouble.start..=limit).contains(at))
         }
         // A line that Sunday's has replaced may have been removed on purpose. So its due times
