@@ -176,6 +176,13 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
                 record.gaps.iter().any(is_in_gap) && explanations.iter().any(was_shown);
             was_overdue || was_missed
         }
+        // dblock-run(1): "A host is on time up to --grace after the due time, or after the host that ran the job."
+        // Such a start names no cause. The due time that it was meant for then has to be an alarm.
+        Some(Mistake::SchedulerInAnotherZone) => {
+            let was_overdue = || alarms(record).any(|alarm| (due..due + DAY).contains(&alarm.at));
+            is_named_in_time()
+                || (explanations.iter().any(|notice| notice.at < due) && was_overdue())
+        }
         // Not in the manual of 0.2.3: the same two commands have to come at two due times in a row, and a host's
         // own name makes its command another one.
         Some(Mistake::OtherProgramSharesTheKey) if story.has_host_name_in_commands() => {
