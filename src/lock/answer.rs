@@ -1,6 +1,6 @@
 //! The store's responses to acquire, renew and release requests.
 
-use crate::lock::{Grant, Holder, Request, Revocation};
+use crate::lock::{Grant, Holder, Request, Revocation, State};
 
 /// The result of an acquire attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -11,8 +11,8 @@ pub enum Acquired {
     /// it: a block, a different number of slots, a shared lease beside another kind, or a
     /// successful run. Contains the key's rows.
     Contested(Grant, Vec<Holder>),
-    /// The slot is taken. Contains the rows read right after the attempt, which may be empty or
-    /// expired if the holder has left in the meantime.
+    /// The slot is taken, or has a success that a contested grant must not replace. Contains the rows
+    /// read right after the attempt, which may be empty or expired if the holder has left in the meantime.
     Busy(Vec<Holder>),
     /// No attempt was made, because others are waiting and the request [yields](Request::yields).
     /// Contains the rows read just before.
@@ -40,6 +40,23 @@ impl Request {
                 && row.excludes(&self.terms)
                 && (!row.state.takes_slot() || row.slots != self.terms.slots)
         })
+    }
+
+    /// Returns whether a grant would replace a success, which only counts for other requests.
+    pub(crate) fn replaces_success_in(&self, rows: &[Holder]) -> bool {
+        let row = rows.iter().find(|row| row.grant.slot == self.slot);
+        row.is_some_and(|row| row.state == State::Done && !row.excludes(&self.terms))
+    }
+
+    /// Returns whether the request gets no grant at all, not even a contested one. That is so if the
+    /// slot is taken, and if a grant that cannot be used would replace a success: its job would run again.
+    pub(crate) fn is_refused_by(&self, rows: &[Holder]) -> bool {
+        let takes_slot = |row: &Holder| {
+            let is_own = row.grant.owner == self.owner && row.state == State::Held;
+            row.grant.slot == self.slot && row.excludes(&self.terms) && !is_own
+        };
+        rows.iter().any(takes_slot)
+            || (self.replaces_success_in(rows) && self.is_forbidden_by(rows))
     }
 }
 

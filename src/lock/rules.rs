@@ -32,19 +32,17 @@ pub fn acquire(
     now: Now,
 ) -> (Acquired, Option<Holder>) {
     forget(rows, &request.former);
-    let before = rows.get(&request.slot).cloned();
-    let before = before.and_then(|row| row.holder(now));
-    if let Some(row) = &before
-        && row.excludes(&request.terms)
-    {
-        let all = holders(rows, now);
-        // A proxy may have delivered the request twice.
-        let answer = if row.grant.owner == request.owner && row.state == State::Held {
-            Acquired::granted(row.grant.clone(), request, all)
-        } else {
-            Acquired::Busy(all)
-        };
-        return (answer, None);
+    let all = holders(rows, now);
+    if request.is_refused_by(&all) {
+        return (Acquired::Busy(all), None);
+    }
+    let before = all
+        .iter()
+        .find(|row| row.grant.slot == request.slot)
+        .cloned();
+    // Only the request's own lease can be held here: a proxy has delivered the request twice.
+    if let Some(own) = before.as_ref().filter(|row| row.state == State::Held) {
+        return (Acquired::granted(own.grant.clone(), request, all), None);
     }
     let row = Row::granted(request, token, now);
     let grant = row.grant.clone();
@@ -324,6 +322,18 @@ mod tests {
              9      operator unblocks       no           free
              10     operator blocks 1       .            blocked 1
              11     B acquires              granted      held 10",
+        );
+    }
+
+    #[test]
+    fn an_attempt_that_is_turned_away_leaves_a_success_alone() {
+        check(
+            "0      A acquires --once-per 60      granted      held 10
+             1      A succeeds                    released     done 59
+             2      operator blocks 5             .            done 58, blocked 5
+             3      B acquires                    busy         done 57, blocked 4
+             8      C acquires --once-per 60      busy         done 52
+             9      B acquires                    granted      held 10",
         );
     }
 

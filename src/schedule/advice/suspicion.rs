@@ -20,7 +20,7 @@ const SETTLING: Duration = DAY.saturating_mul(7);
 const PAUSE: Duration = DAY.saturating_mul(2);
 
 /// A command shows only if it differs from that of the run, which depends on who gets the lock. For a
-/// frequent job, a few due times without it therefore prove nothing, as long as other commands differ.
+/// frequent job, a few due times without it therefore do not prove that the hosts agree.
 const ABSENCE: Duration = HOUR.saturating_mul(3);
 
 impl Suspicion {
@@ -64,11 +64,14 @@ impl Observer<'_> {
     ) {
         let variants = &mut self.evidence.variants;
         let records = &self.job.records;
+        let last_difference = variants.last_seen();
+        let is_brief_absence = |last| due_time.since(last) < ABSENCE;
+        let goes_on = last_difference.is_some_and(|last| records.is_recent(last));
+        let is_current = |last| records.is_recent(last) || (goes_on && is_brief_absence(last));
+        let have_agreed =
+            !variants.keep_commands(is_current) && !last_difference.is_some_and(is_brief_absence);
         // After a pause in which the hosts have agreed, other commands are another suspicion.
-        let goes_on = variants.last_seen().is_some_and(|it| records.is_recent(it));
-        let is_current =
-            |last| records.is_recent(last) || (goes_on && due_time.since(last) < ABSENCE);
-        if !variants.keep_commands(is_current) {
+        if have_agreed {
             variants.drop_suspicion_if(|known| {
                 due_time.since(known.last) > PAUSE && !known.is_about(&jobs)
             });

@@ -322,11 +322,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             self.share_records(&request.key, &there);
             let snapshot = self.agreed(snapshot)?;
             let rows = common(snapshot.concat(), self.majority_of(&snapshot));
-            let excludes = |row: &Holder| {
-                let is_own = row.grant.owner == request.owner;
-                row.grant.slot == request.slot && row.excludes(&request.terms) && !is_own
-            };
-            if rows.iter().any(excludes) {
+            if request.is_refused_by(&rows) {
                 return Ok(Acquired::Busy(rows));
             }
             let lead = there[round / ROUNDS % there.len()];

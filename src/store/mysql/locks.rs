@@ -6,7 +6,7 @@ use super::client::ReconnectingClient;
 use super::schema::{LOCKS, Missing};
 use super::sql::{BEGIN, COMMIT, NOW, SQL, assertion};
 use crate::lock::{Claimant, Grant, Key, Request, Revive, Row};
-use crate::store::sql::{Assignment, LockTable, Packet, is_for_a_job};
+use crate::store::sql::{Assignment, LockTable, Packet, Success, is_for_a_job};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
@@ -61,10 +61,10 @@ pub(super) fn writer_exclusion(request: &Request) -> Option<WriterExclusion> {
 
 /// Returns the statements of a transaction that takes a slot if it is free. They hold one row
 /// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
-pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
+pub(super) fn take(request: &Request, success: Success, missing: &Missing) -> [String; 3] {
     let key = &request.key;
     let slot = request.slot;
-    let is_free = SQL.is_free(request.terms.once_per.is_some());
+    let is_free = SQL.is_free(success == Success::Keep);
     let clear = format!("{} AND {is_free} LIMIT 1", SQL.of_slot(key, slot));
     // The lease's token is the next number of the counter, drawn under the lock of the row.
     let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
@@ -158,7 +158,7 @@ mod tests {
             kind: Kind::Run,
             claimant: Claimant::default(),
         };
-        let [lock, clear, insert] = take(&request, &Missing::default());
+        let [lock, clear, insert] = take(&request, Success::Keep, &Missing::default());
         let place = "lock_key='nightly' AND slot=0";
         assert!(clear.contains(place), "{clear}");
         let all = [lock, clear, insert].concat();

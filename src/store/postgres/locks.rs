@@ -12,7 +12,7 @@ use crate::lock::{
     Claimant, Grant, Key, Request, Revive, Row, SCHEDULE_SLOT, SHARED_SLOTS, SLOTS_MAX,
 };
 use crate::store::SWEEP;
-use crate::store::sql::{Assignment, Dialect, LockTable, Packet, into, join};
+use crate::store::sql::{Assignment, Dialect, LockTable, Packet, Success, into, join};
 
 /// The minimum token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
@@ -27,7 +27,7 @@ const KEPT: u64 = 86_400_000;
 /// Takes a slot if it is free, `unless` a condition holds. The slot is checked twice: the first
 /// time spares a refused client the row lock and the commit, and the second decides under that
 /// lock.
-pub(super) fn take(request: &Request, unless: &str) -> String {
+pub(super) fn take(request: &Request, success: Success, unless: &str) -> String {
     let key = SQL.of_keys([&request.key]);
     let slot = request.slot;
     // All times of the lease come from one reading of the clock.
@@ -46,7 +46,7 @@ pub(super) fn take(request: &Request, unless: &str) -> String {
     let names = names.join(",");
     let values = values.join(",");
     let token = next_token(&request.key);
-    let is_free = SQL.is_free_as("l.", request.terms.once_per.is_some());
+    let is_free = SQL.is_free_as("l.", success == Success::Keep);
     format!(
         "INSERT INTO {LOCKS} AS l ({names},state,token) \
          SELECT {values},'held',{token} FROM (SELECT {NOW} AS began) AS clock \

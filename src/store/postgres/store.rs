@@ -15,7 +15,7 @@ use crate::lock::{
 use crate::store::parts::{Admin, Link, Locks, Waiters};
 use crate::store::sql::{
     self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
-    StatementResult, Tables, holders, read_row,
+    StatementResult, Success, Tables, holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
@@ -50,6 +50,10 @@ impl PostgresStore {
     }
 
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
+        sql::acquire(request, |success| self.attempt(request, success))
+    }
+
+    fn attempt(&mut self, request: &Request, success: Success) -> Result<Acquired> {
         self.state.decision.forget_rows();
         let key = &request.key;
         let mut packet = Packet::default();
@@ -68,7 +72,7 @@ impl PostgresStore {
         let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = self.has_history.then(|| packet.push(expired));
         let unless = others_wait.as_deref().unwrap_or("FALSE");
-        let take = packet.push(locks::take(request, unless));
+        let take = packet.push(locks::take(request, success, unless));
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));

@@ -34,8 +34,8 @@ pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
-    LockTable, after_grant, age_to_trim, holders, is_for_a_job, read_row, renewed, statements,
-    still_held, unless_rival_is_locked,
+    LockTable, Success, acquire, after_grant, age_to_trim, holders, is_for_a_job, read_row,
+    renewed, statements, still_held, unless_rival_is_locked,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use state::SqlState;

@@ -155,6 +155,29 @@ pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
     rows
 }
 
+/// What an attempt does with a success in its slot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Success {
+    Keep,
+    Replace,
+}
+
+/// Makes an `attempt` that keeps a success, and a second one only if its grant could be used. One
+/// statement that also reads the key's other rows would lock them in MySQL, and could deadlock.
+pub(crate) fn acquire(
+    request: &Request,
+    mut attempt: impl FnMut(Success) -> Result<Acquired>,
+) -> Result<Acquired> {
+    match attempt(Success::Keep)? {
+        Acquired::Busy(rows)
+            if request.replaces_success_in(&rows) && !request.is_refused_by(&rows) =>
+        {
+            attempt(Success::Replace)
+        }
+        answer => Ok(answer),
+    }
+}
+
 /// Returns whether a job is to run in the requested slot. Other requests only clear an expired lease
 /// or declare an intent.
 pub(crate) fn is_for_a_job(request: &Request) -> bool {

@@ -7,7 +7,24 @@ on_every_fleet!(
     a_pattern_blocks_the_known_keys_and_shortens_no_block,
     cron_mails_a_block_with_an_end_once,
     wait_returns_when_the_job_has_ended_or_names_it,
+    a_blocked_command_does_not_make_a_finished_job_run_again,
 );
+
+fn a_blocked_command_does_not_make_a_finished_job_run_again(fleet: &Fleet) {
+    let runs = || {
+        let start = fleet.cron("--every 1d", "echo ran").wait().code(0);
+        start.stdout_text().contains("ran")
+    };
+    let other_command = || fleet.dblock("run --key $K true");
+    assert!(runs());
+    fleet.dblock("block $K --reason 'new disks'").code(0);
+    other_command().code(75).one_line(&["new disks"]);
+    fleet.dblock("unblock $K").code(0);
+    assert!(!runs(), "the success still counts");
+
+    other_command().code(0);
+    assert!(runs(), "a command that has run clears it");
+}
 
 fn cron_mails_a_block_with_an_end_once(fleet: &Fleet) {
     fleet

@@ -44,16 +44,9 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     // unavailable". The success of an interval job is such a key. dblock-run(1): after a run without --every,
     // "With an interval, the success before it no longer makes hosts skip the job."
     let is_released = |it: &Run| {
-        // Not in the manual of 0.2.3: a block turns such a run away only after its grant, so that is enough.
-        let others = truth
-            .starts
-            .iter()
-            .filter(|it| it.by == Starter::OtherCommand);
         let its_runs = before.iter().filter(|it| it.by == Starter::OtherCommand);
         let releases = truth.commands("force-release").map(|command| command.at);
-        let mut moments = releases
-            .chain(others.map(|other| other.life.start))
-            .chain(its_runs.map(|run| run.life.start));
+        let mut moments = releases.chain(its_runs.map(|run| run.life.start));
         job.is_interval && moments.any(|at| (it.life.end..=now).contains(&at))
     };
     if earlier

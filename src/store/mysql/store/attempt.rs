@@ -11,7 +11,7 @@ use crate::store::mysql::session::{IS_IN_TRANSACTION, unless_galera};
 use crate::store::mysql::sql::{ASSERTION_FAILED, BEGIN, COMMIT, SQL};
 use crate::store::parts::Locks;
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, StatementResult, holders,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, StatementResult, Success, holders,
 };
 use crate::store::{Acquired, StoreError};
 
@@ -41,12 +41,15 @@ struct AttemptHandles {
 
 impl MysqlStore {
     pub(super) fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
-        self.attempt(request, locks::writer_exclusion(request))
+        sql::acquire(request, |success| {
+            self.attempt(request, success, locks::writer_exclusion(request))
+        })
     }
 
     fn attempt_packet(
         &self,
         request: &Request,
+        success: Success,
         exclusion: Option<WriterExclusion>,
     ) -> (Packet, AttemptHandles) {
         let key = &request.key;
@@ -59,7 +62,7 @@ impl MysqlStore {
         let no_writer = exclusion
             .as_ref()
             .map(|exclusion| packet.push(&exclusion.check));
-        let [lock, clear, insert] = locks::take(request, &self.missing);
+        let [lock, clear, insert] = locks::take(request, success, &self.missing);
         let begin = packet.push(BEGIN);
         if let Some(exclusion) = exclusion {
             packet.extend(exclusion.statements);
@@ -98,11 +101,12 @@ impl MysqlStore {
     fn attempt(
         &mut self,
         request: &Request,
+        success: Success,
         exclusion: Option<WriterExclusion>,
     ) -> Result<Acquired> {
         self.state.decision.forget_rows();
         self.queue.ask_for(request);
-        let (packet, handles) = self.attempt_packet(request, exclusion);
+        let (packet, handles) = self.attempt_packet(request, success, exclusion);
         // If this packet waited for a member to catch up, the member would execute it even after
         // the client has given up, and grant a lease to nobody.
         let exchange = self
@@ -145,7 +149,7 @@ impl MysqlStore {
             && exchange.failed_at(check) == Some(ASSERTION_FAILED)
         {
             // Without the exclusion, the reader must not run even if the writer has left meanwhile.
-            return Ok(match self.attempt(request, None)? {
+            return Ok(match self.attempt(request, success, None)? {
                 Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
                 answer => answer,
             });
