@@ -132,7 +132,7 @@ fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
 
 #[test]
 fn stories_that_have_shown_a_fault_keep_the_six_rules() {
-    for story in [40_000_069, 92_000_529].map(draw_story) {
+    for story in [40_000_069, 92_000_529, 155_021_207].map(draw_story) {
         if let Some(violation) = oracle::judge_story(&story, &player::play_story(&story)).first() {
             panic!("{}\n{}", story.title, timeline::breach(violation));
         }

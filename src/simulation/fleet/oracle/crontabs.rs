@@ -157,14 +157,8 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
     match story.mistake {
         // A suspicion is voiced once, and stands for as long as its cause.
         Some(Mistake::StagingSharesTheKey) => {
-            // Not in the manual of 0.2.3: a host's own name delays that, as below, and so does a deployment.
-            let mut limit = story.trouble.start + time_to_notice(story);
-            if story.has_host_name_in_commands()
-                || story.may_change_command_in(story.trouble.start..limit)
-            {
-                limit = story.trouble.end;
-            }
-            (record.suspected.iter()).any(|at| (story.trouble.start..=limit).contains(at))
+            let in_time = story.trouble.start..=latest_suspicion(story);
+            record.suspected.iter().any(|at| in_time.contains(at))
         }
         // A line that Sunday's has replaced may have been removed on purpose. So its due times
         // are known to be missed only when it starts again, and then all of them have to be.
@@ -192,6 +186,21 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
         }
         _ => is_named_in_time(),
     }
+}
+
+/// Returns when two jobs have to be suspected at the latest.
+///
+/// Not in the manual of 0.2.3: a host's own name in the commands delays that, and the time to notice
+/// begins anew when the commands change.
+fn latest_suspicion(story: &Story) -> i64 {
+    if story.has_host_name_in_commands() {
+        return story.trouble.end;
+    }
+    let length = time_to_notice(story);
+    let starts = story.trouble.clone().step_by(length as usize);
+    let mut spans = starts.map(|start| start..start + length);
+    let unchanged = spans.find(|span| !story.may_change_command_in(span.clone()));
+    unchanged.map_or(story.trouble.end, |span| span.end)
 }
 
 fn check_runs(unexplained: &[(Intent, u32)]) -> Result<(), Violation> {
