@@ -13,7 +13,7 @@ on_every_fleet!(
 fn a_blocked_command_does_not_make_a_finished_job_run_again(fleet: &Fleet) {
     let runs = || {
         let start = fleet.cron("--every 1d", "echo ran").wait().code(0);
-        start.stdout_text().contains("ran")
+        start.text().contains("ran")
     };
     let other_command = || fleet.dblock("run --key $K true");
     assert!(runs());

@@ -15,6 +15,7 @@ on_fleets_with_one_clock!(
     it_is_no_success_and_the_next_due_time_is_expected,
     hosts_that_wait_behind_a_block_run_nothing,
     an_interval_keeps_its_due_times,
+    a_failed_trial_that_is_resolved_does_not_cancel_the_next_run,
     a_due_time_that_may_yet_be_run_is_left_alone,
     missed_due_times_are_not_reported_afterwards,
 );
@@ -130,6 +131,17 @@ fn an_interval_keeps_its_due_times(fleet: &Fleet) {
     let alarm = fleet.at("01-06 08:05").dblock("status --check $K").code(2);
     assert!(alarm.text().contains("due every 1d"), "{alarm:?}");
     assert!(fleet.runs(line));
+}
+
+fn a_failed_trial_that_is_resolved_does_not_cancel_the_next_run(fleet: &Fleet) {
+    let line = "--every 1d";
+    assert!(fleet.at("01-04 02:00").runs(line));
+    let trial = "script -qec \"dblock run --key $K --every 1d -- false\" /dev/null";
+    fleet.at("01-04 20:00").shell(trial).run().code(1);
+    fleet.at("01-04 20:30").dblock(RESOLVE).code(0);
+    assert!(fleet.at("01-05 02:00").runs(line));
+    assert!(!fleet.at("01-05 02:10").runs(line));
+    fleet.at("01-05 12:00").dblock("status --check $K").code(0);
 }
 
 fn a_due_time_that_may_yet_be_run_is_left_alone(fleet: &Fleet) {

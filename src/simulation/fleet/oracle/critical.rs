@@ -284,10 +284,17 @@ fn is_interval_in_maintenance(truth: &Truth<'_>, now: i64) -> bool {
 /// An interval counts from the last success, wherever a person, a wrong clock or a new zone has put that.
 fn has_interval_passed(truth: &Truth<'_>, now: i64) -> bool {
     let period = truth.job.period;
-    let last = truth.successes().rfind(|run| run.life.end <= now);
-    last.is_some_and(|run| {
-        truth.job.is_interval
-            && now - run.life.end > period + truth.job.grace.unwrap_or(period / 4)
-            && !truth.is_settled_in(run.life.end + 1..now)
-    })
+    let Some(last) = truth.successes().rfind(|run| run.life.end <= now) else {
+        return false;
+    };
+    // A resolution stands in for the success of the due time before it.
+    let resolution = truth
+        .commands("resolve")
+        .filter(|it| (last.life.end + 1..=now).contains(&it.at))
+        .last();
+    let resolved = resolution.and_then(|it| truth.dues.iter().rfind(|due| due.at <= it.at));
+    let since = resolved.map_or(last.life.end, |due| due.at.max(last.life.end));
+    truth.job.is_interval
+        && now - since > period + truth.job.grace.unwrap_or(period / 4)
+        && !truth.is_settled_in(resolution.map_or(last.life.end, |it| it.at) + 1..now)
 }

@@ -74,9 +74,10 @@ cron() {
 # of a silent release, the suspicion was said no more often.
 overlook_suspicions() { SUSPICIONS=$1; }
 
-# The line `dblock alert`. Its text may be reworded, so only its moments are compared.
+# The line `dblock alert`, with a PROGRAM as for cron. Its text may be reworded, so only its moments
+# are compared.
 alert() {
-    on monitor dblock alert
+    on monitor "${PROGRAM:-dblock}" alert
     [[ ! -s $LOG/output && ! -s $LOG/messages ]] || echo "$MOMENT: an alert" >>"$LOG/mail"
 }
 
