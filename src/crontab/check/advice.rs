@@ -19,6 +19,7 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
+const NO_HTTP_ERROR: &str = "no good run gets an HTTP error";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -80,6 +81,9 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::ListOfLoop { job } => {
             format!("the loop ignores the exit status of {job}, which makes its list, {HIDDEN}")
         }
+        Cause::HttpError => {
+            format!("the exit status of curl is 0 after an HTTP error such as 500, {HIDDEN}")
+        }
         Cause::StatusInDoubleQuotes => {
             format!(
                 "between double quotes, the outer shell replaces $? before the job runs, {HIDDEN}"
@@ -118,7 +122,7 @@ fn describe(wrong: &WrongStatus) -> String {
                  JOB >FILE{rest}"
             )
         }
-        Err(Obstacle::UnclearJob) => remedy_in_outline(&wrong.cause),
+        Err(Obstacle::UnclearIntent) => remedy_in_outline(&wrong.cause),
         Err(Obstacle::Parallel) => {
             "give each program an entry of its own, or keep the key and wait for the job: \
              JOB & p=$!; …; wait $p"
@@ -153,6 +157,9 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     if wrong.assumptions.has_no_check {
         conditions.push("no part of the command fails in a good run".to_owned());
     }
+    if wrong.assumptions.http_error_is_failure {
+        conditions.push(NO_HTTP_ERROR.to_owned());
+    }
     match &wrong.assumptions.only_report[..] {
         [] => {}
         [one] => conditions.push(format!("{one} is only a ping or a message")),
@@ -185,6 +192,9 @@ fn remedy_in_outline(cause: &Cause) -> String {
                 "if {job} succeeds and prints something in each good run, keep the key, and write \
                  the loop with these braces: {{ list=$(…) && for … in ${{list:?}}; do …; done; }}"
             );
+        }
+        Cause::HttpError => {
+            return format!("if {NO_HTTP_ERROR}, keep the key, and give curl the option --fail");
         }
         Cause::Loop { .. } | Cause::LostVariable { .. } => return SCRIPT_FOR_LOOP.to_owned(),
         Cause::StatusInDoubleQuotes => {

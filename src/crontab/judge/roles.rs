@@ -227,7 +227,11 @@ pub(in crate::crontab) fn names_file(word: &str) -> bool {
 }
 
 /// Returns what follows one of these options, if the word has one: the rest of the word, or the next word.
-fn value_of_option<'a>(options: &str, word: &'a str, next: &'a str) -> Option<&'a str> {
+pub(in crate::crontab) fn value_of_option<'a>(
+    options: &str,
+    word: &'a str,
+    next: &'a str,
+) -> Option<&'a str> {
     if word.starts_with("--") {
         let (name, value) = word.split_once('=').unwrap_or((word, next));
         return is_among(options, name).then_some(value);

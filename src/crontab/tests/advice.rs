@@ -20,7 +20,7 @@ const REPLACEMENTS: &str = r#"
     pg_dump db | gzip >/b/$(date +\%F) => -- bash -o pipefail -c 'pg_dump db | gzip >/b/$(date +\%F)'
     (cd /srv && JOB) | logger          => -- bash -o pipefail -c '(cd /srv && JOB) | logger'
     { JOB; echo done; } | logger       => -- bash -o pipefail -c '{ JOB; s=$?; echo done; exit $s; } | logger'
-    curl -s https://a/x | /opt/import  => -- bash -o pipefail -c 'curl -s https://a/x | /opt/import'
+    curl -s https://a/x | /opt/import  => -- bash -o pipefail -c 'curl --fail -s https://a/x | /opt/import'
     if [ -d a ]; then JOB; fi | ts     => -- bash -o pipefail -c 'if [ -d a ]; then JOB; fi | ts'
     JOB | while read l; do logger $l; done => -- bash -o pipefail -c 'JOB | while read l; do logger $l; done'
     logger go; (JOB; curl u/$?)        => -- /bin/sh -c 'logger go; (JOB; s=$?; curl u/$s; exit $s)'
@@ -102,6 +102,10 @@ const REPLACEMENTS: &str = r#"
     for d in a b; do JOB $d; done; curl u/$? => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); }; s=$?; curl u/$s; exit $s'
     for d in a b; do JOB $d; done && curl u => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); } && { curl u || true; }'
     grep -v a l >m && JOB m | gzip >d  => -- bash -o pipefail -c 'grep -v a l >m && JOB m | gzip >d'
+    curl -s https://a/cron.php         => -- curl --fail -s https://a/cron.php
+    timeout 60 curl $URL >/dev/null    => -- /bin/sh -c 'timeout 60 curl --fail $URL >/dev/null'
+    curl https://a/run && curl u       => --on-success 'curl u' -- curl --fail https://a/run
+    JOB && curl -T d https://a && rm d => -- /bin/sh -c 'JOB && curl --fail -T d https://a && rm d'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -256,8 +260,8 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         bash -c 'JOB | ts; a ${PIPESTATUS[0]}' => into a script
         bash -c 'JOB | ts; exit $PIPESTATUS'   =>
         rsync a b || [ $? -eq 24 ]             =>
-        date; curl https://a/cron.php          =>
-        date >>log && curl https://a/cron.php  =>
+        date; curl -f https://a/cron.php       =>
+        date >>log && curl -f https://a/x.php  =>
         php artisan schedule:run && curl u     => every host has dblock 0.2.4
         JOB && ls *.bak | xargs rm             => status of xargs, not of ls
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
@@ -276,7 +280,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB || JOB || echo failed              => is the job, keep
         JOB || sleep 60 && JOB                 =>
         JOB && curl -F message=done https://a  => if curl is only a ping
-        JOB && curl -F file=@/dump https://a   =>
+        JOB && curl -f -F file=@/dump https://a =>
         JOB && curl -F "r=$(report)" https://a => for a mere ping
         JOB && curl -d "`/opt/sum`" https://a  => for a mere ping
         JOB && curl -d "at $(date)" https://a  => if curl is only a ping
@@ -314,8 +318,8 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         until JOB; do [ $n = 3 ] && exit 1; n=$((n+1)); done =>
         s=0; for d in a b; do JOB $d || s=$?; done; exit $s =>
         . /opt/job.sh; curl https://a/b        => status of curl, not of job.sh
-        . ~/.profile; curl https://a/b         =>
-        . ./env; curl https://a/cron.php       =>
+        . ~/.profile; curl -f https://a/b      =>
+        . ./env; curl -f https://a/cron.php    =>
         find /srv -exec JOB {} \;              => status of find, not of job
         find /srv -exec JOB {} +               =>
         find /srv -mtime +9 -exec rm {} \;     =>
@@ -401,7 +405,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB; . ./more.sh                       => status of more.sh, not of job
         . /opt/job.sh || true                  =>
         . ./env; . /opt/job.sh                 =>
-        . ./env; curl $URL                     =>
+        . ./env; curl -f $URL                  =>
         . ./env >/dev/null; rsync a b          =>
         . ./env || echo missing; JOB           =>
         ssh -p 22 db 'dump | gzip' >d          => the shell that ssh starts
@@ -416,8 +420,8 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB || exit 1; /opt/other              =>
         JOB; s=$?; rm -f tmp; exit $s          =>
         JOB && wget -q https://a/data.csv      =>
-        JOB && curl https://a >>data.csv       =>
-        JOB && curl -d "$(cat out)" https://a  =>
+        JOB && curl -f https://a >>data.csv    =>
+        JOB && curl -f -d "$(cat out)" https://a =>
         JOB                                    =>
         cd /srv && JOB >>log 2>&1              =>
         sleep 5; JOB                           =>
@@ -442,10 +446,35 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         pidof daemon || JOB                    =>
         JOB && /opt/other && echo done         =>
         curl https://a/start && JOB            =>
-        JOB && curl -T /dump https://a         =>
-        JOB && curl -d @/dump https://a        =>
+        JOB && curl -f -T /dump https://a      =>
+        JOB && curl -f -d @/dump https://a     =>
         JOB && curl -fsSo /new https://a       =>
-        JOB && curl https://a >/new            =>
+        JOB && curl -f https://a >/new         =>
+        for d in a b; do JOB $d || e=1; done; cd /x || exit 1; echo done => its own shell does not exit with that
+        for d in a b; do JOB $d || e=1; done; cd $x || exit $n => its own shell does not exit with that
+        for d in a b; do JOB $d || e=1; done; [ $e ] && date; cd /x || exit 1 => its own shell does not exit with that
+        for d in a b; do JOB $d || e=1; done; [ -d "$x" ] => its own shell does not exit with that
+        for d in a b; do JOB $d || e=1; done; cd /x || exit 1; exit $e =>
+        for d in a b; do JOB $d || e=1; done; if [ $e ]; then mail ops; exit 1; fi =>
+        for d in a b; do JOB $d || e=1; done; exit 0 =>
+        JOB || e=1; [ -d $x ] || exit 1; date  => if job fails
+        JOB || e=1; [ $e ] && mail ops; date   => if job fails
+        JOB; s=$?; [ -d $x ] || exit 1; date   => not of job
+        JOB; a=$?; /opt/b; t=$((a + $?)); exit $t =>
+        JOB; s=$?; case $s in 0) ;; *) exit 1;; esac =>
+        curl -s https://a/cron.php             => curl is 0 after an HTTP error
+        curl -q https://a/cron.php             => give curl the option --fail
+        ssh db 'curl https://a/cron.php'       => give curl the option --fail
+        if [ -d a ]; then curl -O https://a/b; fi => give curl the option --fail
+        curl -fsS https://a/cron.php           =>
+        curl --fail-with-body https://a        =>
+        curl -K /etc/request                   =>
+        curl $OPTIONS https://a/cron.php       =>
+        curl -T dump sftp://a/                 =>
+        curl https://a/cron.php || true        =>
+        curl https://a/start; JOB              =>
+        JOB && curl https://a/half && /opt/other =>
+        wget -qO- https://a/cron.php           =>
         JOB && wget --post-file=/d https://a   =>"#;
     for (command, words) in cases(table) {
         // The comment has host-local jobs converted too.
@@ -467,11 +496,11 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         pg_isready -h db -p 5432 && curl u/run => curl is PING
         systemctl is-active app && curl u/run  => curl is PING
         . /etc/env; JOB && curl $URL           => curl is PING
-        curl u/run && curl u/ping              => the second curl is PING
+        curl -f u/run && curl u/ping           => the second curl is PING
         JOB && wget -qO- u/purge && curl u     => wget and curl are PINGS
         curl u/start && JOB && curl u          => the first curl and the second curl are PINGS
         JOB; curl u/run                        => NO_CHECK, and curl is PING
-        curl u/run; curl u/$?                  => NO_CHECK, and the second curl is PING
+        curl -f u/run; curl u/$?               => NO_CHECK, and the second curl is PING
         JOB; /opt/next $?                      => NO_CHECK, and next is PING
         JOB; echo $? && rsync a b && curl u    => NO_CHECK, and rsync and curl are PINGS
         JOB | ts && curl u/run                 => NO_CHECK, and curl is PING
@@ -482,6 +511,8 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         /opt/check && JOB; echo done           => NO_CHECK
         /opt/check && JOB &                    => NO_CHECK
         /opt/check | mail -E ops               => NO_CHECK
+        curl u/run                             => no good run gets an HTTP error
+        curl u/run | ts                        => NO_CHECK, and no good run gets an HTTP error
         JOB; mv a b; echo done                 => NO_CHECK";
     for (command, conditions) in cases(table) {
         let conditions = conditions

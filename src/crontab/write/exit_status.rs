@@ -5,6 +5,7 @@
 
 mod cause;
 mod hook;
+mod http_error;
 mod later;
 mod loop_list;
 mod main_program;
@@ -14,6 +15,7 @@ mod script;
 mod settled;
 mod sourced;
 mod unclear;
+mod variables;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
 use self::script::{Context, Script};
@@ -55,13 +57,19 @@ pub(in crate::crontab) fn wrong_status(
     let span = span_of(locked.command);
     let mut context = Context::new(job, host, locked.option("on-success").is_none());
     let command = Script::rewrite_outermost(&job.command[span.clone()], &mut context);
-    // Only the user knows whether a list may be empty. So that waits until the rest has its new entry.
-    if context.cause.is_none() {
-        let job = context.program_behind_list.take()?;
-        (context.cause, context.obstacle) =
-            (Some(Cause::ListOfLoop { job }), Some(Obstacle::UnclearJob));
+    let cause = context
+        .cause
+        .take()
+        .or_else(|| context.minor_cause.take())?;
+    let has_entry = match cause {
+        // Only the user knows whether a list may be empty.
+        Cause::ListOfLoop { .. } => false,
+        Cause::HttpError => context.assumptions.http_error_is_failure && context.obstacle.is_none(),
+        _ => true,
+    };
+    if !has_entry {
+        context.obstacle = Some(Obstacle::UnclearIntent);
     }
-    let cause = context.cause?;
     let needs_on_success = context.hook.is_some() && context.obstacle.is_none();
     let entry = match context.obstacle {
         Some(obstacle) => Err(obstacle),

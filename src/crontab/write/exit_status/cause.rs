@@ -13,6 +13,8 @@ pub(in crate::crontab) enum Cause {
     LostVariable { job: String },
     /// A loop succeeds without a round if the program that makes its list fails.
     ListOfLoop { job: String },
+    /// Without `--fail`, curl succeeds if the server answers at all.
+    HttpError,
     /// The shell does not wait for the job.
     Background { job: String },
     /// The same, because dash reads `&>` as `&` and `>`.
@@ -32,8 +34,9 @@ pub(in crate::crontab) enum Obstacle {
         /// Whether the status of the pipe's last command matters too.
         ends_in_work: bool,
     },
-    /// Another of its programs may be the job, or a test decides whether the job runs.
-    UnclearJob,
+    /// Only the user knows what to write, for example because another program may be the job, or a test
+    /// decides whether the job runs.
+    UnclearIntent,
     /// Several commands run at the same time.
     Parallel,
     /// The status gets lost in a shell that this program starts, in a container or on another host.
@@ -47,6 +50,8 @@ pub(in crate::crontab) enum Obstacle {
 pub(in crate::crontab) struct Assumptions {
     /// Failures that were hidden begin to count. So none of them may be normal, like that of a check.
     pub has_no_check: bool,
+    /// It gives `--fail` to curl. So no good run may get an HTTP error.
+    pub http_error_is_failure: bool,
     /// The programs whose failures stop counting. They must do no work of their own.
     pub only_report: Vec<String>,
 }

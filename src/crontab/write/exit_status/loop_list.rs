@@ -1,6 +1,7 @@
 //! Finds the program that makes the list for a loop. If it fails, the loop has no rounds for it, and succeeds.
 
 use super::settled::is_exit;
+use super::variables::{assigned_name, uses_variable};
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Role, role_of_step};
 use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
@@ -21,7 +22,7 @@ pub(super) fn unchecked_program(
 ) -> Option<ShellStep> {
     let list = list_of(of_loop);
     let assignments = before.iter().enumerate().filter_map(|(at, word)| {
-        let (name, _) = word.text.split_once('=').filter(|_| word.is_assignment())?;
+        let name = assigned_name(word)?;
         let is_list = list.iter().any(|it| uses_variable(it, name));
         let is_required = list
             .iter()
@@ -78,10 +79,4 @@ fn is_tested_in(script: &[ShellToken], name: &str) -> bool {
     let tests_it =
         |step: &ShellStep| is_test(step) && step.words.iter().any(|it| uses_variable(it, name));
     steps(script).iter().any(tests_it) || script.iter().any(|it| it.text.contains("$?"))
-}
-
-fn uses_variable(word: &ShellToken, name: &str) -> bool {
-    let ends_name = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
-    let mut uses = word.text.split('$').skip(1);
-    uses.any(|rest| rest.trim_start_matches('{').split(ends_name).next() == Some(name))
 }

@@ -2,6 +2,7 @@
 
 mod loops;
 mod nested;
+mod requests;
 
 use std::ops::Range;
 
@@ -12,14 +13,15 @@ use super::main_program::position_of_reported_job;
 use super::names::{first_program, main_program, name_of_last_status, name_of_work, names_of_work};
 use super::pipefail::{differs_in_bash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
-    TESTS, decides_by_variable, exits, has_assignment, has_assignment_for_failure,
-    ignores_all_failures, is_exit, is_exit_with_chosen_status, sections, sets_status_itself,
+    TESTS, exits, has_assignment_for_failure, ignores_all_failures, is_exit,
+    is_exit_with_chosen_status, sections, sets_status_itself,
 };
 use super::sourced::position_of_sourced_job;
 use super::unclear::{
     is_clearly_the_job, is_conditional, logs_ping, may_do_work, may_handle_check, reports_on_job,
     tests_before_program,
 };
+use super::variables::StatusVariables;
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::roles::{Parts, Role, reports, role_of_step};
 use crate::crontab::read::job_line::JobLine;
@@ -42,8 +44,8 @@ pub(super) struct Context<'a> {
     pub cause: Option<Cause>,
     pub obstacle: Option<Obstacle>,
     pub assumptions: Assumptions,
-    /// The program whose failure leaves a loop without its list.
-    pub program_behind_list: Option<String>,
+    /// A cause that is named only once there is no other, so that it hides no entry to write instead.
+    pub minor_cause: Option<Cause>,
     /// The command for `--on-success`.
     pub hook: Option<String>,
 }
@@ -58,7 +60,7 @@ impl<'a> Context<'a> {
             cause: None,
             obstacle: None,
             assumptions: Assumptions::default(),
-            program_behind_list: None,
+            minor_cause: None,
             hook: None,
         }
     }
@@ -135,6 +137,7 @@ impl<'s, 'a> Script<'s, 'a> {
             };
             script.shell_call(&call, position);
         } else {
+            script.request(&tokens, &[]);
             script.indirect_job(&tokens);
         }
         script.rewritten()
@@ -181,7 +184,7 @@ impl<'s, 'a> Script<'s, 'a> {
             .is_some_and(|it| it.contains([';', '|', '&']));
         if is_replaced_early && follows_own_command {
             self.found(Cause::StatusInDoubleQuotes);
-            return self.give_up(Obstacle::UnclearJob);
+            return self.give_up(Obstacle::UnclearIntent);
         }
         // Whoever reads these statuses knows of pipes, and any further command would reset them.
         let reads_pipestatus = text.to_lowercase().contains("pipestatus");
@@ -260,7 +263,7 @@ impl<'s, 'a> Script<'s, 'a> {
                 job: first_program(last.tokens),
                 by: format!("the '{}'", last.tokens[0].text),
             });
-            self.give_up(Obstacle::UnclearJob);
+            self.give_up(Obstacle::UnclearIntent);
         }
         for section in sections(list) {
             let Some(main) = position_of_reported_job(&list[section.clone()]) else {
@@ -315,7 +318,7 @@ impl<'s, 'a> Script<'s, 'a> {
                 || tests_before_program(later)
                 || !is_clearly_the_job(job, later)
             {
-                self.give_up(Obstacle::UnclearJob);
+                self.give_up(Obstacle::UnclearIntent);
             }
             self.keep_status_until_end(job, later, position);
         }
@@ -465,7 +468,7 @@ impl<'s, 'a> Script<'s, 'a> {
             self.stop_counting(ping.tokens);
         }
         if may_do_work(parts.pings) {
-            self.give_up(Obstacle::UnclearJob);
+            self.give_up(Obstacle::UnclearIntent);
         }
         let span = span_of(first.tokens).start..span_of(last.tokens).end;
         if position == Position::EndOfJob
@@ -500,10 +503,8 @@ impl<'s, 'a> Script<'s, 'a> {
         // As in `rsync … || [ $? = 24 ]`.
         let accepts_some_statuses = last.is_only(TESTS);
         // As in `{ JOB || failed=1; }; exit $failed`.
-        let is_kept = (parts.handlers.iter()).any(|it| has_assignment(it.tokens))
-            && steps(&self.rest_of_shell(last.tokens))
-                .iter()
-                .any(decides_by_variable);
+        let is_kept = StatusVariables::assigned_in(parts.handlers.iter().flat_map(|it| it.tokens))
+            .decide_status_of(&[&self.rest_of_shell(last.tokens)]);
         if accepts_some_statuses
             || is_kept
             || handling.first().is_some_and(is_exit)
@@ -519,7 +520,7 @@ impl<'s, 'a> Script<'s, 'a> {
             self.give_up(Obstacle::TooIntricate);
         }
         if may_handle_check(parts) || handling.iter().any(is_exit) {
-            self.give_up(Obstacle::UnclearJob);
+            self.give_up(Obstacle::UnclearIntent);
         }
         let opening = format!("{{ {}=$?; ", self.variable);
         self.edits.insert(span_of(first.tokens).start, opening);
@@ -559,7 +560,7 @@ impl<'s, 'a> Script<'s, 'a> {
             Position::Within if earlier.is_empty() => Position::Within,
             _ => Position::EndOfShell,
         };
-        for command in &pipeline.commands {
+        for (at, command) in pipeline.commands.iter().enumerate() {
             match &command.kind {
                 CommandKind::Braces(list) => self.list(list, position),
                 CommandKind::Subshell(list) => self.list(list, Position::EndOfShell),
@@ -567,6 +568,8 @@ impl<'s, 'a> Script<'s, 'a> {
                     if let Some(call) = shell_call(command.tokens) {
                         self.shell_call(&call, Position::EndOfShell);
                     } else {
+                        let readers = &pipeline.commands[at + 1..];
+                        self.request(command.tokens, readers);
                         self.indirect_job(command.tokens);
                     }
                 }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::main_program::{is_work, position_of_reported_job, reads_status};
+use super::variables::StatusVariables;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
@@ -70,16 +71,6 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
     let [job, later @ ..] = list else {
         return false;
     };
-    // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
-    let keeps_other_work = |pair: &[AndOr<'_>]| is_work(&pair[0]) && keeps_status(&pair[1]);
-    let is_kept = later.first().is_some_and(keeps_status)
-        || (job.role() < Role::Job && later.windows(2).any(keeps_other_work))
-        || has_assignment_for_failure(job);
-    // As in `[ $s = 0 ] || [ $s = 24 ]` and `(exit $s)`.
-    let only_decides = |it: &AndOr<'_>| {
-        let steps = steps(it.tokens);
-        !steps.is_empty() && steps.iter().all(decides_status)
-    };
     let exits_with_number = |it: &AndOr<'_>| {
         is_only_exit(it)
             && it
@@ -90,18 +81,39 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
     exits_on_failure(job)
         || later.first().is_some_and(is_only_exit)
         || later.last().is_some_and(exits_with_number)
-        || (is_kept
-            && (later.iter().any(exits_by_variable) || later.last().is_some_and(only_decides)))
+        || status_variables(job, later)
+            .decide_status_of(&Vec::from_iter(later.iter().map(|it| it.tokens)))
+}
+
+/// Returns the variables in which a list keeps the status of its job.
+fn status_variables(job: &AndOr<'_>, later: &[AndOr<'_>]) -> StatusVariables {
+    let mut keepers = Vec::from_iter(later.first());
+    // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
+    if job.role() < Role::Job {
+        let after_work = later.windows(2).filter(|pair| is_work(&pair[0]));
+        keepers.extend(after_work.map(|pair| &pair[1]));
+    }
+    keepers.retain(|command| keeps_status(command));
+    let tokens = keepers.iter().flat_map(|command| command.tokens);
+    let mut variables = StatusVariables::assigned_in(tokens.chain(handlers_of(job)));
+    if keepers
+        .iter()
+        .any(|it| steps(it.tokens).iter().any(is_test))
+    {
+        variables.add_last_status();
+    }
+    variables
+}
+
+/// Returns all that follows the first `||`, even within a group or a loop.
+fn handlers_of<'t>(job: &AndOr<'t>) -> &'t [ShellToken] {
+    let handlers = job.tokens.splitn(2, |token| token.is(&["||"])).nth(1);
+    handlers.unwrap_or_default()
 }
 
 /// As in `JOB || failed=1`.
 pub(super) fn has_assignment_for_failure(job: &AndOr<'_>) -> bool {
-    let handlers = job.tokens.splitn(2, |token| token.is(&["||"])).nth(1);
-    has_assignment(handlers.unwrap_or_default())
-}
-
-pub(super) fn has_assignment(tokens: &[ShellToken]) -> bool {
-    let mut commands = tokens.split(ShellToken::is_control);
+    let mut commands = handlers_of(job).split(ShellToken::is_control);
     commands.any(|command| matches!(split_reserved(command).1, [word] if word.is_assignment()))
 }
 
@@ -134,18 +146,6 @@ pub(super) fn is_exit_with_chosen_status(step: &ShellStep) -> bool {
 
 pub(super) fn decides_status(step: &ShellStep) -> bool {
     step.is_one_of(TESTS) || is_exit_with_chosen_status(step)
-}
-
-/// As in `[ $s = 0 ] || exit 1` and `exit $s`.
-fn exits_by_variable(command: &AndOr<'_>) -> bool {
-    let steps = steps(command.tokens);
-    let may_fail = |step: &ShellStep| is_exit(step) && !step.arguments().eq(["0"]);
-    exits(command) && steps.iter().any(may_fail) && steps.iter().any(decides_by_variable)
-}
-
-pub(super) fn decides_by_variable(step: &ShellStep) -> bool {
-    (is_exit_with_chosen_status(step) || is_test(step))
-        && step.words.iter().any(|word| word.text.contains('$'))
 }
 
 /// As in `JOB && break`.

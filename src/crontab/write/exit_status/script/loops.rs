@@ -5,13 +5,14 @@ use super::super::loop_list::{ShellOptions, unchecked_program};
 use super::super::main_program::{position_of_work, reads_status};
 use super::super::names::{name_of, name_of_work};
 use super::super::settled::{
-    decides_status, exits, has_assignment_for_failure, ignores_all_failures,
-    is_exit_with_chosen_status, leaves_after_success, sets_status_itself,
+    decides_status, exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
+    sets_status_itself,
 };
+use super::super::variables::StatusVariables;
 use super::{Position, Script};
 use crate::crontab::judge::roles::reports;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{is_among, steps};
+use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::{AndOr, Command, span_of};
 
 /// The variable that keeps the status of a failed round.
@@ -33,31 +34,29 @@ impl Script<'_, '_> {
         };
         let (job, name) = (&body[main], name_of_work(&body[main]));
         // In a pipe, the loop has a shell of its own.
-        let mut later = steps(&self.rest_of_shell(command.tokens));
+        let mut later = self.rest_of_shell(command.tokens);
         later.retain(|_| !is_in_pipe);
+        let round = &body[main..];
         if leaves_after_success(job) {
             // As in `…; done; exit 1`, or a loop that only waits for something before the job.
-            if later.iter().any(|it| decides_status(it) || !reports(it)) {
+            let is_not_the_end = |step: &ShellStep| decides_status(step) || !reports(step);
+            if steps(&later).iter().any(is_not_the_end) {
                 return self.without_entry(|script| script.work(&job.parts(), Position::Within));
             }
             self.without_entry(|script| script.list(body, Position::Within));
-        } else if notes_failure(&body[main..]) && !body[main..].iter().any(exits) {
+        } else if notes_failure(round) && !round.iter().any(exits) {
             // As in `…; done; exit $failed` and `…; done; [ -z "$failed" ]`.
-            if !later.iter().any(is_exit_with_chosen_status)
-                && !later.last().is_some_and(decides_status)
-            {
-                // Advice about what is around the loop would not help.
+            let variables = StatusVariables::assigned_in(round.iter().flat_map(|it| it.tokens));
+            if !variables.decide_status_of(&[&later]) {
+                // The loop itself always succeeds, so advice to keep its status would hide the failure for good.
                 self.context.cause = None;
                 self.found(Cause::LostVariable { job: name });
                 self.give_up(Obstacle::TooIntricate);
             }
             self.without_entry(|script| script.work(&job.parts(), Position::Within));
-        } else if self.stops_at_failure_of(job)
-            || sets_status_itself(&body[main..])
-            || body.last().is_some_and(ignores_all_failures)
-        {
+        } else if self.settles_each_round(round) {
             self.without_entry(|script| script.list(body, Position::Within));
-        } else if main + 1 == body.len() && self.can_keep_failed_round(job) {
+        } else if round.len() == 1 && self.can_keep_failed_round(job) {
             self.work(&job.parts(), Position::Within);
             self.found(Cause::Loop { job: name });
             self.keep_failed_round(command, job);
@@ -67,6 +66,13 @@ impl Script<'_, '_> {
             self.give_up(Obstacle::TooIntricate);
         }
         self.note_program_behind_list(command);
+    }
+
+    /// Returns whether a `round`, which begins with the job, says by itself what a failure is to mean.
+    fn settles_each_round(&self, round: &[AndOr<'_>]) -> bool {
+        self.stops_at_failure_of(&round[0])
+            || sets_status_itself(round)
+            || round.last().is_some_and(ignores_all_failures)
     }
 
     fn can_keep_failed_round(&self, job: &AndOr<'_>) -> bool {
@@ -104,9 +110,10 @@ impl Script<'_, '_> {
             has_pipefail: self.has_pipefail,
         };
         if let Some(step) = unchecked_program(command.tokens, &before, options) {
+            let job = name_of(Some(&step));
             self.context
-                .program_behind_list
-                .get_or_insert(name_of(Some(&step)));
+                .minor_cause
+                .get_or_insert(Cause::ListOfLoop { job });
         }
     }
 }

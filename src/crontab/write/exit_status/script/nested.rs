@@ -28,7 +28,7 @@ impl Script<'_, '_> {
         });
         if let Some(cause) = cause {
             self.give_up(match cause {
-                Cause::StatusInDoubleQuotes => Obstacle::UnclearJob,
+                Cause::StatusInDoubleQuotes => Obstacle::UnclearIntent,
                 _ => Obstacle::OtherShell {
                     program: first_program(command),
                     has_pipe: call.script.text.replace("||", "").contains('|'),
@@ -85,11 +85,7 @@ impl Script<'_, '_> {
         let mut script = Script::new(self.text, &mut context, self.depth);
         (script.has_pipefail, script.has_errexit) = (self.has_pipefail, self.has_errexit);
         walk(&mut script);
-        self.context.program_behind_list = self
-            .context
-            .program_behind_list
-            .take()
-            .or(context.program_behind_list);
+        self.context.minor_cause = self.context.minor_cause.take().or(context.minor_cause);
         context.cause
     }
 }
