@@ -462,6 +462,13 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB; s=$?; [ -d $x ] || exit 1; date   => not of job
         JOB; a=$?; /opt/b; t=$((a + $?)); exit $t =>
         JOB; s=$?; case $s in 0) ;; *) exit 1;; esac =>
+        for d in a b; do JOB $d; e=$((e+$?)); done; /opt/other; exit $e =>
+        for d in a b; do if ! JOB $d; then echo no; fi; done => into a script
+        for d in a b; do if ! JOB $d; then e=1; fi; done; curl u/$e => if job fails
+        for d in a b; do if ! JOB $d; then e=1; fi; done; [ -z "$e" ] =>
+        for d in a b; do if ! JOB $d; then e=1; fi; done; exit $e =>
+        if ! JOB; then mail ops; fi; date      => if job fails
+        if ! /opt/check; then date; fi; JOB    =>
         curl -s https://a/cron.php             => curl is 0 after an HTTP error
         curl -q https://a/cron.php             => give curl the option --fail
         ssh db 'curl https://a/cron.php'       => give curl the option --fail

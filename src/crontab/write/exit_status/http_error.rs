@@ -1,6 +1,7 @@
 //! Finds the requests that do the job's work, but exit with 0 after an HTTP error. Only curl does that.
 
-use crate::crontab::judge::roles::{Role, reports, role_of_step, value_of_option};
+use super::unclear::may_be_job;
+use crate::crontab::judge::roles::{Role, role_of_step, value_of_option};
 use crate::crontab::read::steps::ShellStep;
 
 /// With these options, curl fails by itself, may be told to in a file, or prints the code for a test.
@@ -30,5 +31,6 @@ pub(super) fn is_only_work(request: &ShellStep, script: &[ShellStep]) -> bool {
     let first = script
         .iter()
         .find(|step| role_of_step(step, false) == Role::Ping);
-    script.iter().all(reports) && first.is_some_and(|it| it.words[0].span == request.words[0].span)
+    !script.iter().any(may_be_job)
+        && first.is_some_and(|it| it.words[0].span == request.words[0].span)
 }

@@ -18,7 +18,7 @@ use super::settled::{
 };
 use super::sourced::position_of_sourced_job;
 use super::unclear::{
-    is_clearly_the_job, is_conditional, logs_ping, may_do_work, may_handle_check, reports_on_job,
+    is_clearly_the_job, is_conditional, logs_ping, may_do_work, may_handle_check, report_on_job,
     tests_before_program,
 };
 use super::variables::StatusVariables;
@@ -258,12 +258,20 @@ impl<'s, 'a> Script<'s, 'a> {
 
     /// Rewrites commands that are separated by `;` or `&`.
     fn list(&mut self, list: &[AndOr<'_>], position: Position) {
-        if let Some(last) = list.last().filter(|it| reports_on_job(it)) {
+        if let Some(report) = report_on_job(list) {
             self.found(Cause::Handled {
-                job: first_program(last.tokens),
-                by: format!("the '{}'", last.tokens[0].text),
+                job: first_program(report),
+                by: format!("the '{}'", report[0].text),
             });
-            self.give_up(Obstacle::UnclearIntent);
+            // An `exit` in its place would skip what follows, or the further rounds of a loop.
+            let is_whole_end = list
+                .last()
+                .is_some_and(|last| span_of(last.tokens) == span_of(report));
+            self.give_up(if is_whole_end {
+                Obstacle::UnclearIntent
+            } else {
+                Obstacle::TooIntricate
+            });
         }
         for section in sections(list) {
             let Some(main) = position_of_reported_job(&list[section.clone()]) else {

@@ -95,7 +95,10 @@ fn status_variables(job: &AndOr<'_>, later: &[AndOr<'_>]) -> StatusVariables {
     }
     keepers.retain(|command| keeps_status(command));
     let tokens = keepers.iter().flat_map(|command| command.tokens);
-    let mut variables = StatusVariables::assigned_in(tokens.chain(handlers_of(job)));
+    // A loop keeps the status of its rounds within itself.
+    let within_job = job.tokens.iter().filter(|word| word.text.contains("$?"));
+    let mut variables =
+        StatusVariables::assigned_in(tokens.chain(within_job).chain(handlers_of(job)));
     if keepers
         .iter()
         .any(|it| steps(it.tokens).iter().any(is_test))
