@@ -69,7 +69,11 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
         // A host that has died looks alive until its lease has expired.
         let is_running =
             (run.life.start..run.life.end + TTL).contains(&now) && run.by != Starter::OtherCommand;
-        has_succeeded || is_running
+        // dblock-retire(1): the store forgets the job, and with it the due time that a late run was for.
+        let may_have_been_early = truth.removed_at() < now
+            && run.end == RunEnd::Succeeded
+            && (due.at - truth.job.period / 2..now).contains(&run.life.start);
+        has_succeeded || is_running || may_have_been_early
     });
     !is_served && truth.resolved_at(due).is_none_or(|at| at > now)
 }
