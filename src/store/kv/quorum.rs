@@ -241,8 +241,15 @@ impl<C: KvBackend> Quorum<C> {
                 }
                 // Read again, for the final token.
                 let rows = self.holders(Some(&request.key)).map_err(unknown)?;
-                let forbids = |answer: &_| matches!(answer, Ok(Acquired::Contested(_, rows)) if request.is_forbidden_by(rows));
-                if answers.iter().any(forbids) {
+                // One server is enough to show a rival, whose grant may be on its way to the others. But a
+                // block needs a majority: a server that has missed `unblock` would keep it for ever.
+                let mut seen =
+                    Vec::from_iter(answers.into_iter().flat_map(|answer| match answer {
+                        Ok(Acquired::Contested(_, rows)) => rows,
+                        _ => Vec::new(),
+                    }));
+                seen.retain(|row| row.kind != Kind::Block);
+                if request.is_forbidden_by(&seen) {
                     return Ok(Acquired::Contested(grant, rows));
                 }
                 // An expired lease that only a minority has cannot be revived.

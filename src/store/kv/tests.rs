@@ -506,6 +506,31 @@ fn majority_grants_a_lease() {
     assert!(renewed.expect_err("one is left").is_retryable());
 }
 
+#[test]
+fn a_majority_decides_whether_a_key_is_blocked() {
+    let key = request(Terms::default()).key;
+    for lagging in 0..3 {
+        let servers = three();
+        let mut store = quorum(&servers);
+        let block = |server: &FakeBackend| {
+            let blocked = server.open().block(&key, None, &Claimant::default());
+            blocked.expect("an answer");
+        };
+        // The others have been unblocked without it.
+        block(&servers[lagging]);
+        let grant = acquire(&mut store);
+        store.release(&grant, DONE, None).expect("an answer");
+
+        // Now the third has missed a block, and only one that has it answers.
+        block(&servers[(lagging + 1) % 3]);
+        servers[lagging].fail(&[Some(InjectedFault::Unheard); 50]);
+        let answer = store
+            .acquire(&request(Terms::default()))
+            .expect("an answer");
+        assert!(matches!(answer, Acquired::Contested(..)), "{answer:?}");
+    }
+}
+
 /// Returns servers, a holder, and its lease, which the last server has missed until it was
 /// renewed.
 fn missed_by_one() -> ([FakeBackend; 3], Quorum<FakeBackend>, Grant) {
