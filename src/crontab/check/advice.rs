@@ -19,7 +19,6 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
-const NO_HTTP_ERROR: &str = "no good run gets an HTTP error";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -109,12 +108,12 @@ fn describe(wrong: &WrongStatus) -> String {
         Ok(entry) => introduction_of_entry(wrong, entry),
         Err(Obstacle::FailsUnderPipefail {
             program,
-            ends_in_work,
+            last_counts,
         }) => {
-            let rest = if *ends_in_work {
+            let rest = if *last_counts {
                 " && …"
             } else {
-                "; s=$?; …; exit $s"
+                "; s=$?; …; exit $s, or JOB >FILE && … if a failure of the rest is to count too"
             };
             format!(
                 "with pipefail, {program} could make a good run fail, so keep the key, remove any \
@@ -157,9 +156,6 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     if wrong.assumptions.has_no_check {
         conditions.push("no part of the command fails in a good run".to_owned());
     }
-    if wrong.assumptions.http_error_is_failure {
-        conditions.push(NO_HTTP_ERROR.to_owned());
-    }
     match &wrong.assumptions.only_report[..] {
         [] => {}
         [one] => conditions.push(format!("{one} is only a ping or a message")),
@@ -180,6 +176,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 
 /// Returns what to do if only the user knows which program is the job.
 fn remedy_in_outline(cause: &Cause) -> String {
+    const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s";
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay as it is; for a mere ping, keep the key, \
@@ -194,7 +191,7 @@ fn remedy_in_outline(cause: &Cause) -> String {
             );
         }
         Cause::HttpError => {
-            return format!("if {NO_HTTP_ERROR}, keep the key, and give curl the option --fail");
+            return "if such an error means that the job has failed, keep the key, and give curl the option --fail".to_owned();
         }
         Cause::Loop { .. } | Cause::LostVariable { .. } => return SCRIPT_FOR_LOOP.to_owned(),
         Cause::StatusInDoubleQuotes => {
@@ -202,9 +199,10 @@ fn remedy_in_outline(cause: &Cause) -> String {
                 .to_owned();
         }
         Cause::Handled { job, .. } => (job, "JOB || { s=$?; …; exit $s; }"),
+        Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), KEEP_STATUS),
         Cause::Replaced { job, .. }
         | Cause::Background { job }
-        | Cause::RedirectionOfBash { job } => (job, "JOB; s=$?; …; exit $s"),
+        | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS),
     };
     format!("if {job} is the job, keep the key, and exit with its status: {outline}")
 }

@@ -20,7 +20,7 @@ const REPLACEMENTS: &str = r#"
     pg_dump db | gzip >/b/$(date +\%F) => -- bash -o pipefail -c 'pg_dump db | gzip >/b/$(date +\%F)'
     (cd /srv && JOB) | logger          => -- bash -o pipefail -c '(cd /srv && JOB) | logger'
     { JOB; echo done; } | logger       => -- bash -o pipefail -c '{ JOB; s=$?; echo done; exit $s; } | logger'
-    curl -s https://a/x | /opt/import  => -- bash -o pipefail -c 'curl --fail -s https://a/x | /opt/import'
+    curl -f https://a/x | /opt/import  => -- bash -o pipefail -c 'curl -f https://a/x | /opt/import'
     if [ -d a ]; then JOB; fi | ts     => -- bash -o pipefail -c 'if [ -d a ]; then JOB; fi | ts'
     JOB | while read l; do logger $l; done => -- bash -o pipefail -c 'JOB | while read l; do logger $l; done'
     logger go; (JOB; curl u/$?)        => -- /bin/sh -c 'logger go; (JOB; s=$?; curl u/$s; exit $s)'
@@ -102,10 +102,6 @@ const REPLACEMENTS: &str = r#"
     for d in a b; do JOB $d; done; curl u/$? => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); }; s=$?; curl u/$s; exit $s'
     for d in a b; do JOB $d; done && curl u => -- /bin/sh -c '{ loop_status=0; for d in a b; do JOB $d || loop_status=$?; done && (exit $loop_status); } && { curl u || true; }'
     grep -v a l >m && JOB m | gzip >d  => -- bash -o pipefail -c 'grep -v a l >m && JOB m | gzip >d'
-    curl -s https://a/cron.php         => -- curl --fail -s https://a/cron.php
-    timeout 60 curl $URL >/dev/null    => -- /bin/sh -c 'timeout 60 curl --fail $URL >/dev/null'
-    curl https://a/run && curl u       => --on-success 'curl u' -- curl --fail https://a/run
-    JOB && curl -T d https://a && rm d => -- /bin/sh -c 'JOB && curl --fail -T d https://a && rm d'
     JOB | logger%input                 => -- bash -o pipefail -c 'JOB | logger'%input"#;
 
 #[test]
@@ -280,7 +276,7 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB || JOB || echo failed              => is the job, keep
         JOB || sleep 60 && JOB                 =>
         JOB && curl -F message=done https://a  => if curl is only a ping
-        JOB && curl -f -F file=@/dump https://a =>
+        JOB && curl -F file=@/dump https://a   =>
         JOB && curl -F "r=$(report)" https://a => for a mere ping
         JOB && curl -d "`/opt/sum`" https://a  => for a mere ping
         JOB && curl -d "at $(date)" https://a  => if curl is only a ping
@@ -420,8 +416,8 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB || exit 1; /opt/other              =>
         JOB; s=$?; rm -f tmp; exit $s          =>
         JOB && wget -q https://a/data.csv      =>
-        JOB && curl -f https://a >>data.csv    =>
-        JOB && curl -f -d "$(cat out)" https://a =>
+        JOB && curl https://a >>data.csv       =>
+        JOB && curl -d "$(cat out)" https://a  =>
         JOB                                    =>
         cd /srv && JOB >>log 2>&1              =>
         sleep 5; JOB                           =>
@@ -447,9 +443,9 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB && /opt/other && echo done         =>
         curl https://a/start && JOB            =>
         JOB && curl -f -T /dump https://a      =>
-        JOB && curl -f -d @/dump https://a     =>
+        JOB && curl -d @/dump https://a        =>
         JOB && curl -fsSo /new https://a       =>
-        JOB && curl -f https://a >/new         =>
+        JOB && curl https://a >/new            =>
         for d in a b; do JOB $d || e=1; done; cd /x || exit 1; echo done => its own shell does not exit with that
         for d in a b; do JOB $d || e=1; done; cd $x || exit $n => its own shell does not exit with that
         for d in a b; do JOB $d || e=1; done; [ $e ] && date; cd /x || exit 1 => its own shell does not exit with that
@@ -467,11 +463,25 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         for d in a b; do if ! JOB $d; then e=1; fi; done; curl u/$e => if job fails
         for d in a b; do if ! JOB $d; then e=1; fi; done; [ -z "$e" ] =>
         for d in a b; do if ! JOB $d; then e=1; fi; done; exit $e =>
-        if ! JOB; then mail ops; fi; date      => if job fails
-        if ! /opt/check; then date; fi; JOB    =>
+        if ! JOB; then mail ops; fi; date      => into a script
+        if ! /opt/check; then exit; fi; JOB    =>
         curl -s https://a/cron.php             => curl is 0 after an HTTP error
-        curl -q https://a/cron.php             => give curl the option --fail
-        ssh db 'curl https://a/cron.php'       => give curl the option --fail
+        curl -u $LOGIN https://a/run           => give curl the option --fail
+        curl https://a/cron.php >/dev/null && rm -f a => give curl the option --fail
+        curl https://a/run && JOB              =>
+        curl -o $HOME/a https://a/b && JOB     => give curl the option --fail
+        JOB && curl -T /dump https://a         => give curl the option --fail
+        set -o pipefail; curl https://a | JOB  => give curl the option --fail
+        JOB && curl --data-binary @log https://a =>
+        for s in a b; do curl -f https://$s; done => of curl only in the loop's last round
+        curl https://a | grep -q ok            => JOB >FILE && …
+        JOB | grep ok                          => if a failure of the rest is to count too
+        curl https://a/start; curl -f https://a/b.php => if the first curl is the job
+        { JOB || e=1; } 2>&1 | logger; exit $e => into a script
+        for d in a b; do if ! JOB $d; then echo no; else rm $d; fi; done => into a script
+        for d in a b; do if ! /opt/check $d; then continue; fi; JOB $d || exit; done =>
+        for d in a b; do if JOB $d; then echo ok; else echo no; fi; done => into a script
+        if ! JOB; then mail ops; fi; rm -f a   => if job fails
         if [ -d a ]; then curl -O https://a/b; fi => give curl the option --fail
         curl -fsS https://a/cron.php           =>
         curl --fail-with-body https://a        =>
@@ -518,8 +528,6 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         /opt/check && JOB; echo done           => NO_CHECK
         /opt/check && JOB &                    => NO_CHECK
         /opt/check | mail -E ops               => NO_CHECK
-        curl u/run                             => no good run gets an HTTP error
-        curl u/run | ts                        => NO_CHECK, and no good run gets an HTTP error
         JOB; mv a b; echo done                 => NO_CHECK";
     for (command, conditions) in cases(table) {
         let conditions = conditions

@@ -4,6 +4,7 @@
 //! the job's result. The conversion itself never applies these changes: they are only suggested.
 
 mod cause;
+mod conditions;
 mod hook;
 mod http_error;
 mod later;
@@ -18,6 +19,7 @@ mod unclear;
 mod variables;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
+use self::http_error::hides_http_error;
 use self::script::{Context, Script};
 use crate::crontab::host::{CronHost, need_of_shell};
 use crate::crontab::judge::doubts::is_dispatcher;
@@ -57,19 +59,13 @@ pub(in crate::crontab) fn wrong_status(
     let span = span_of(locked.command);
     let mut context = Context::new(job, host, locked.option("on-success").is_none());
     let command = Script::rewrite_outermost(&job.command[span.clone()], &mut context);
-    let cause = context
-        .cause
-        .take()
-        .or_else(|| context.minor_cause.take())?;
-    let has_entry = match cause {
-        // Only the user knows whether a list may be empty.
-        Cause::ListOfLoop { .. } => false,
-        Cause::HttpError => context.assumptions.http_error_is_failure && context.obstacle.is_none(),
-        _ => true,
-    };
-    if !has_entry {
-        context.obstacle = Some(Obstacle::UnclearIntent);
+    // These have no entry to write instead, so they wait until the rest has its new one.
+    if context.cause.is_none() {
+        let list = (context.program_behind_list.take()).map(|job| Cause::ListOfLoop { job });
+        let request = || hides_http_error(locked.command).then_some(Cause::HttpError);
+        (context.cause, context.obstacle) = (list.or_else(request), Some(Obstacle::UnclearIntent));
     }
+    let cause = context.cause?;
     let needs_on_success = context.hook.is_some() && context.obstacle.is_none();
     let entry = match context.obstacle {
         Some(obstacle) => Err(obstacle),

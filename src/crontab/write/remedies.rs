@@ -5,6 +5,7 @@ use crate::crontab::judge::doubts::Doubt;
 
 const ACCEPT_FILTER: &str = "--success-exit 1";
 const ALLOW_OVERLAP: &str = "--leftovers leave";
+const UNSEEN_FAILURES: &str = "dblock then no longer sees its failures";
 
 /// Where a job should run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +44,7 @@ pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
         Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
         Doubt::NamesHost => "to run it on one host, take the name out; other hosts may not see it as theirs, so give them the same answer".to_owned(),
         Doubt::OwnTest => "to let dblock choose the host, take the test out".to_owned(),
-        Doubt::Dispatcher => "the line below starts it once a minute on one host, and lets it overlap".to_owned(),
+        Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and lets it overlap; {UNSEEN_FAILURES}"),
         Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
         Doubt::DatedRelease => "let the deployment write the line below".to_owned(),
         Doubt::EndsIn(_) => format!("{ACCEPT_FILTER} counts that as a success, but dblock cannot see a failure before the pipe"),
@@ -66,6 +67,11 @@ pub(in crate::crontab) fn line_instead(doubts: &[Doubt], wrapper: &Wrapper<'_>) 
 pub(super) fn warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
     let gravest = *doubts.first()?;
     Some(match line_instead(doubts, wrapper) {
+        Some(line) if gravest == Doubt::Dispatcher => {
+            format!(
+                "{gravest}; if dblock need not see its failures, on every host write instead: {line}"
+            )
+        }
         Some(line) => format!("{gravest}; write instead: {line}"),
         None => format!("{gravest}; {}", of_converted(gravest)),
     })
@@ -79,7 +85,9 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
         }
         Doubt::LooksForItself(_) => remedy(doubt),
         Doubt::Dispatcher => {
-            format!("add {ALLOW_OVERLAP}, and start the job in the background: sh -c '… &'")
+            format!(
+                "add {ALLOW_OVERLAP}, and start the job in the background: sh -c '… &'; {UNSEEN_FAILURES}"
+            )
         }
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
             "let the line be written with dblock in it, and with a key of your own".to_owned()

@@ -31,8 +31,8 @@ pub(in crate::crontab) enum Obstacle {
     /// With `pipefail`, this program would make a good run fail.
     FailsUnderPipefail {
         program: String,
-        /// Whether the status of the pipe's last command matters too.
-        ends_in_work: bool,
+        /// Whether the status of the pipe's last command is certain to matter too.
+        last_counts: bool,
     },
     /// Only the user knows what to write, for example because another program may be the job, or a test
     /// decides whether the job runs.
@@ -50,8 +50,6 @@ pub(in crate::crontab) enum Obstacle {
 pub(in crate::crontab) struct Assumptions {
     /// Failures that were hidden begin to count. So none of them may be normal, like that of a check.
     pub has_no_check: bool,
-    /// It gives `--fail` to curl. So no good run may get an HTTP error.
-    pub http_error_is_failure: bool,
     /// The programs whose failures stop counting. They must do no work of their own.
     pub only_report: Vec<String>,
 }

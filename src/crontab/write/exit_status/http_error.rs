@@ -1,36 +1,61 @@
-//! Finds the requests that do the job's work, but exit with 0 after an HTTP error. Only curl does that.
+//! Finds a request that does the job's work, but exits with 0 after an HTTP error. Only curl does that.
 
-use super::unclear::may_be_job;
-use crate::crontab::judge::roles::{Role, role_of_step, value_of_option};
-use crate::crontab::read::steps::ShellStep;
+use super::conditions::{has_only_requests, may_be_job, role_without_condition};
+use crate::crontab::judge::roles::{Role, names_file, value_of_option};
+use crate::crontab::read::shell::{ShellToken, substitutions};
+use crate::crontab::read::steps::{ShellStep, steps};
 
 /// With these options, curl fails by itself, may be told to in a file, or prints the code for a test.
 const SETTLING_OPTIONS: &str = "-f --fail --fail-with-body -K --config -w --write-out";
 
-pub(super) fn ignores_http_errors(step: &ShellStep) -> bool {
+/// After other work, any request but an upload may be a ping, even if it sends a log or saves the answer. A ping
+/// must not get `--fail`, or the finished job would run again.
+pub(super) fn hides_http_error(command: &[ShellToken]) -> bool {
+    // As in `output=$(JOB); curl -d "$output" URL`.
+    let mut substituted = command.iter().flat_map(|word| substitutions(&word.text));
+    let may_follow_job = substituted.any(|inner| steps(&inner).iter().any(may_be_job));
+    let steps = steps(command);
+    steps.iter().enumerate().any(|(at, request)| {
+        let does_work = || {
+            has_option(request, "-T --upload-file")
+                || (!may_follow_job && is_first_work(&steps, at))
+        };
+        let is_declared = steps
+            .get(at + 1)
+            .is_some_and(|next| next.is_one_of("true :"));
+        ignores_http_errors(request) && does_work() && !is_declared
+    })
+}
+
+fn ignores_http_errors(step: &ShellStep) -> bool {
     let words = Vec::from_iter(step.arguments());
-    let Some((_, earlier)) = words.split_last() else {
-        return false;
-    };
-    let may_be_options = |word: &&str| word.starts_with('$');
-    let settles = |word: &&str| value_of_option(SETTLING_OPTIONS, word, "").is_some();
+    // As in `curl $OPTIONS URL`.
+    let has_unknown_options = matches!(&words[..], [first, _, ..] if first.starts_with('$'));
     step.is_one_of("curl")
-        && !words.iter().any(settles)
-        && !words.iter().copied().any(is_url_of_other_protocol)
-        && !earlier.iter().any(may_be_options)
+        && !has_option(step, SETTLING_OPTIONS)
+        && !has_unknown_options
+        && !words.into_iter().any(is_url_of_other_protocol)
+}
+
+fn is_first_work(command: &[ShellStep], at: usize) -> bool {
+    let request = &command[at];
+    let is_first = (command[..at].iter())
+        .all(|step| !may_be_job(step) && role_without_condition(step) != Role::Ping);
+    let feeds_work = request.operator_after == "|" && command[at + 1..].iter().any(may_be_job);
+    let is_more_than_a_ping = has_only_requests(command)
+        || feeds_work
+        || may_be_job(request)
+        || request.arguments().any(names_file);
+    is_first && is_more_than_a_ping
+}
+
+fn has_option(request: &ShellStep, options: &str) -> bool {
+    let mut words = request.arguments();
+    words.any(|word| value_of_option(options, word, "").is_some())
 }
 
 fn is_url_of_other_protocol(word: &str) -> bool {
     word.split_once("://").is_some_and(|(scheme, _)| {
         scheme.chars().all(|it| it.is_ascii_alphabetic()) && !scheme.starts_with("http")
     })
-}
-
-/// Returns whether a request is the job because its `script` has no other. Any later one may be a ping.
-pub(super) fn is_only_work(request: &ShellStep, script: &[ShellStep]) -> bool {
-    let first = script
-        .iter()
-        .find(|step| role_of_step(step, false) == Role::Ping);
-    !script.iter().any(may_be_job)
-        && first.is_some_and(|it| it.words[0].span == request.words[0].span)
 }

@@ -2,11 +2,11 @@
 
 mod loops;
 mod nested;
-mod requests;
 
 use std::ops::Range;
 
 use super::cause::{Assumptions, Cause, Obstacle};
+use super::conditions::{report_within, reports_on_job};
 use super::hook;
 use super::later::{Fate, can_add_status, fate_of_status};
 use super::main_program::position_of_reported_job;
@@ -18,12 +18,12 @@ use super::settled::{
 };
 use super::sourced::position_of_sourced_job;
 use super::unclear::{
-    is_clearly_the_job, is_conditional, logs_ping, may_do_work, may_handle_check, report_on_job,
+    is_clearly_the_job, is_conditional, logs_ping, may_do_work, may_handle_check,
     tests_before_program,
 };
 use super::variables::StatusVariables;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::roles::{Parts, Role, reports, role_of_step};
+use crate::crontab::judge::roles::{Parts, Role, reports, role_of_step, value_of_option};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
 use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
@@ -44,8 +44,8 @@ pub(super) struct Context<'a> {
     pub cause: Option<Cause>,
     pub obstacle: Option<Obstacle>,
     pub assumptions: Assumptions,
-    /// A cause that is named only once there is no other, so that it hides no entry to write instead.
-    pub minor_cause: Option<Cause>,
+    /// The program whose failure leaves a loop without its list.
+    pub program_behind_list: Option<String>,
     /// The command for `--on-success`.
     pub hook: Option<String>,
 }
@@ -60,7 +60,7 @@ impl<'a> Context<'a> {
             cause: None,
             obstacle: None,
             assumptions: Assumptions::default(),
-            minor_cause: None,
+            program_behind_list: None,
             hook: None,
         }
     }
@@ -91,6 +91,8 @@ pub(super) struct Script<'s, 'a> {
     edits: Edits,
     /// The name of the variable that keeps the status.
     variable: &'static str,
+    /// Where the subshell ends that the walk is in, or else the script. Its variables end there too.
+    end_of_shell: usize,
     /// The name of its shell.
     shell: String,
     has_pipefail: bool,
@@ -115,6 +117,7 @@ impl<'s, 'a> Script<'s, 'a> {
             context,
             depth,
             edits: Edits::default(),
+            end_of_shell: text.len(),
             shell: String::new(),
             has_pipefail: false,
             has_errexit: false,
@@ -137,7 +140,6 @@ impl<'s, 'a> Script<'s, 'a> {
             };
             script.shell_call(&call, position);
         } else {
-            script.request(&tokens, &[]);
             script.indirect_job(&tokens);
         }
         script.rewritten()
@@ -210,6 +212,11 @@ impl<'s, 'a> Script<'s, 'a> {
         if is_dash {
             inner.redirections_of_bash(&tokens);
         }
+        let ends_in_report = list.last().is_some_and(|last| reports_on_job(last.tokens));
+        if !ends_in_report && let Some(report) = report_within(&tokens) {
+            // An `exit` in its place would skip what follows, or the further rounds of a loop.
+            inner.job_in_condition(report, Obstacle::TooIntricate);
+        }
         inner.list(&list, position);
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
         if needs_pipefail && is_dash && differs_in_bash(text) {
@@ -258,20 +265,8 @@ impl<'s, 'a> Script<'s, 'a> {
 
     /// Rewrites commands that are separated by `;` or `&`.
     fn list(&mut self, list: &[AndOr<'_>], position: Position) {
-        if let Some(report) = report_on_job(list) {
-            self.found(Cause::Handled {
-                job: first_program(report),
-                by: format!("the '{}'", report[0].text),
-            });
-            // An `exit` in its place would skip what follows, or the further rounds of a loop.
-            let is_whole_end = list
-                .last()
-                .is_some_and(|last| span_of(last.tokens) == span_of(report));
-            self.give_up(if is_whole_end {
-                Obstacle::UnclearIntent
-            } else {
-                Obstacle::TooIntricate
-            });
+        if let Some(last) = list.last().filter(|it| reports_on_job(it.tokens)) {
+            self.job_in_condition(last.tokens, Obstacle::UnclearIntent);
         }
         for section in sections(list) {
             let Some(main) = position_of_reported_job(&list[section.clone()]) else {
@@ -283,6 +278,14 @@ impl<'s, 'a> Script<'s, 'a> {
                 self.around_job(&list[..section.end], main, position.of_part(is_last));
             }
         }
+    }
+
+    fn job_in_condition(&mut self, command: &[ShellToken], obstacle: Obstacle) {
+        self.found(Cause::Handled {
+            job: first_program(command),
+            by: format!("the '{}'", command[0].text),
+        });
+        self.give_up(obstacle);
     }
 
     /// Rewrites a list from its main program on.
@@ -511,8 +514,9 @@ impl<'s, 'a> Script<'s, 'a> {
         // As in `rsync … || [ $? = 24 ]`.
         let accepts_some_statuses = last.is_only(TESTS);
         // As in `{ JOB || failed=1; }; exit $failed`.
-        let is_kept = StatusVariables::assigned_in(parts.handlers.iter().flat_map(|it| it.tokens))
-            .decide_status_of(&[&self.rest_of_shell(last.tokens)]);
+        let variables =
+            StatusVariables::assigned_in(parts.handlers.iter().flat_map(|it| it.tokens));
+        let is_kept = variables.decide_status_of(&[&self.rest_of_shell(last.tokens)]);
         if accepts_some_statuses
             || is_kept
             || handling.first().is_some_and(is_exit)
@@ -524,7 +528,10 @@ impl<'s, 'a> Script<'s, 'a> {
         let by = name_of_last_status(&handling);
         self.found(Cause::Handled { job, by });
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
-        if !parts.handlers.iter().all(|it| it.runs_on_failure) {
+        let has_more = !parts.handlers.iter().all(|it| it.runs_on_failure);
+        // In `{ JOB || failed=1; } | logger; exit $failed`, the variable is lost, but still sets the status.
+        let after_shell = shell::tokens(&self.text[self.end_of_shell..]).unwrap_or_default();
+        if has_more || variables.decide_status_of(&[&after_shell]) {
             self.give_up(Obstacle::TooIntricate);
         }
         if may_handle_check(parts) || handling.iter().any(is_exit) {
@@ -555,10 +562,15 @@ impl<'s, 'a> Script<'s, 'a> {
             if !self.needs_pipefail
                 && let Some(program) = program_that_would_fail(self.text)
             {
-                let ends_in_work = !steps(last.tokens).iter().all(reports);
+                let is_silent_test = |step: &ShellStep| {
+                    step.arguments()
+                        .any(|word| value_of_option("-q --quiet", word, "").is_some())
+                };
+                let last_counts =
+                    (steps(last.tokens).iter()).any(|step| !reports(step) || is_silent_test(step));
                 self.give_up(Obstacle::FailsUnderPipefail {
                     program,
-                    ends_in_work,
+                    last_counts,
                 });
             }
             self.needs_pipefail = true;
@@ -568,7 +580,11 @@ impl<'s, 'a> Script<'s, 'a> {
             Position::Within if earlier.is_empty() => Position::Within,
             _ => Position::EndOfShell,
         };
-        for (at, command) in pipeline.commands.iter().enumerate() {
+        let outer_end = self.end_of_shell;
+        for command in &pipeline.commands {
+            if !earlier.is_empty() || matches!(command.kind, CommandKind::Subshell(_)) {
+                self.end_of_shell = span_of(command.tokens).end;
+            }
             match &command.kind {
                 CommandKind::Braces(list) => self.list(list, position),
                 CommandKind::Subshell(list) => self.list(list, Position::EndOfShell),
@@ -576,15 +592,12 @@ impl<'s, 'a> Script<'s, 'a> {
                     if let Some(call) = shell_call(command.tokens) {
                         self.shell_call(&call, Position::EndOfShell);
                     } else {
-                        let readers = &pipeline.commands[at + 1..];
-                        self.request(command.tokens, readers);
                         self.indirect_job(command.tokens);
                     }
                 }
-                CommandKind::Compound(bodies) => {
-                    self.compound(command, bodies, !earlier.is_empty())
-                }
+                CommandKind::Compound(bodies) => self.compound(command, bodies),
             }
         }
+        self.end_of_shell = outer_end;
     }
 }

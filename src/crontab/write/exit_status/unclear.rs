@@ -1,8 +1,7 @@
 //! The structures in which dblock cannot tell the job from a check that precedes it. A check may fail
 //! on a good day, so a command that kept its status would report failures that are none.
 
-use super::main_program::{is_work, reads_status};
-use super::variables::StatusVariables;
+use super::main_program::reads_status;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Parts, Role, names_file, reports, role_of_step};
 use crate::crontab::read::shell::{ShellToken, substitutions};
@@ -32,50 +31,6 @@ pub(super) fn only_report(handlers: &[Pipeline<'_>]) -> bool {
 
 pub(super) fn logs_ping(pipeline: &Pipeline<'_>) -> bool {
     pipeline.commands[0].role() == Role::Ping && only_report(std::slice::from_ref(pipeline))
-}
-
-/// Returns the `if`, or the loop that may give up, that has the job as its condition. Nothing but messages and
-/// pauses depend on it or follow it. The result reaches from its keyword to the end of its command.
-pub(super) fn report_on_job<'t>(list: &[AndOr<'t>]) -> Option<&'t [ShellToken]> {
-    list.iter().enumerate().find_map(|(at, command)| {
-        // After other work, the condition may be a check of that.
-        let is_first_work = !list[..at].iter().any(is_work);
-        let is_last = at + 1 == list.len();
-        let own = Some(command.tokens).filter(|it| is_last && reports_on_job(it, &[]));
-        own.or_else(|| {
-            let start = command.tokens.iter().position(|it| it.text == "if")?;
-            let (before, within) = command.tokens.split_at(start);
-            let is_only_work = is_first_work && steps(before).iter().all(reports);
-            (is_only_work && reports_on_job(within, &list[at + 1..])).then_some(within)
-        })
-    })
-}
-
-fn reports_on_job(command: &[ShellToken], later: &[AndOr<'_>]) -> bool {
-    let later = Vec::from_iter(later.iter().map(|it| it.tokens));
-    let mut all = steps(command);
-    all.extend(later.iter().flat_map(|it| steps(it)));
-    let Some((condition, rest)) = all.split_first() else {
-        return false;
-    };
-    let may_succeed_without_job = match &*command[0].text {
-        "if" => true,
-        "until" | "while" => rest.iter().any(is_test),
-        _ => false,
-    };
-    may_succeed_without_job
-        && may_be_job(condition)
-        && (rest.iter()).all(|step| reports(step) && !step.is_one_of("exit false"))
-        && !StatusVariables::assigned_in(command).decide_status_of(&later)
-}
-
-/// Returns whether a step would be work if it were no condition. Elsewhere, any condition counts as a test.
-pub(super) fn may_be_job(step: &ShellStep) -> bool {
-    let step = ShellStep {
-        is_condition: false,
-        ..step.clone()
-    };
-    !reports(&step)
 }
 
 /// Returns the user's own program in `find … -exec JOB … \;`. Its status is only a test to find.

@@ -21,13 +21,17 @@ impl StatusVariables {
     }
 
     /// Returns whether the `later` commands exit with one of them, or with the result of a test of one.
-    pub(super) fn decide_status_of(mut self, later: &[&[ShellToken]]) -> bool {
+    pub(super) fn decide_status_of(&self, later: &[&[ShellToken]]) -> bool {
+        let mut with_copies = Self(self.0.clone());
         for word in later.iter().copied().flatten() {
             // As in `sum=$((sum + s))`.
-            let copy = assigned_name(word).filter(|_| self.are_used_in(word));
-            self.0.extend(copy.map(str::to_owned));
+            let copy = assigned_name(word).filter(|_| with_copies.are_used_in(word));
+            with_copies.0.extend(copy.map(str::to_owned));
         }
-        let steps = Vec::from_iter(later.iter().flat_map(|command| steps(command)));
+        with_copies.decide(&Vec::from_iter(later.iter().flat_map(|it| steps(it))))
+    }
+
+    fn decide(&self, steps: &[ShellStep]) -> bool {
         let exits_with_one = |step: &ShellStep| is_exit(step) && self.are_used_by(step);
         let first_test = steps.iter().position(|step| self.are_tested_by(step));
         steps.iter().any(exits_with_one)

@@ -1,8 +1,9 @@
 //! Loops, which have the status of their last round.
 
 use super::super::cause::{Cause, Obstacle};
+use super::super::conditions::has_only_requests;
 use super::super::loop_list::{ShellOptions, unchecked_program};
-use super::super::main_program::{position_of_work, reads_status};
+use super::super::main_program::{position_of_reported_job, position_of_work, reads_status};
 use super::super::names::{name_of, name_of_work};
 use super::super::settled::{
     decides_status, exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
@@ -10,7 +11,7 @@ use super::super::settled::{
 };
 use super::super::variables::StatusVariables;
 use super::{Position, Script};
-use crate::crontab::judge::roles::reports;
+use crate::crontab::judge::roles::{Role, reports};
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::{AndOr, Command, span_of};
@@ -23,19 +24,17 @@ pub(super) fn is_loop(command: &Command<'_>) -> bool {
 }
 
 impl Script<'_, '_> {
-    pub(super) fn walk_loop(
-        &mut self,
-        command: &Command<'_>,
-        body: &[AndOr<'_>],
-        is_in_pipe: bool,
-    ) {
-        let Some(main) = position_of_work(body) else {
+    pub(super) fn walk_loop(&mut self, command: &Command<'_>, body: &[AndOr<'_>]) {
+        let script = steps(&shell::tokens(self.text).unwrap_or_default());
+        let request = || {
+            position_of_reported_job(body)
+                .filter(|at| body[*at].role() == Role::Ping && has_only_requests(&script))
+        };
+        let Some(main) = position_of_work(body).or_else(request) else {
             return;
         };
         let (job, name) = (&body[main], name_of_work(&body[main]));
-        // In a pipe, the loop has a shell of its own.
-        let mut later = self.rest_of_shell(command.tokens);
-        later.retain(|_| !is_in_pipe);
+        let later = self.rest_of_shell(command.tokens);
         let round = &body[main..];
         if leaves_after_success(job) {
             // As in `…; done; exit 1`, or a loop that only waits for something before the job.
@@ -110,10 +109,8 @@ impl Script<'_, '_> {
             has_pipefail: self.has_pipefail,
         };
         if let Some(step) = unchecked_program(command.tokens, &before, options) {
-            let job = name_of(Some(&step));
-            self.context
-                .minor_cause
-                .get_or_insert(Cause::ListOfLoop { job });
+            let program = name_of(Some(&step));
+            self.context.program_behind_list.get_or_insert(program);
         }
     }
 }

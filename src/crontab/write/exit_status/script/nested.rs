@@ -40,16 +40,11 @@ impl Script<'_, '_> {
 
     /// Looks into `if`, `case` and loops. A status can get lost in too many ways there to rewrite any
     /// but the simplest loop.
-    pub(super) fn compound(
-        &mut self,
-        command: &Command<'_>,
-        bodies: &[Vec<AndOr<'_>>],
-        is_in_pipe: bool,
-    ) {
+    pub(super) fn compound(&mut self, command: &Command<'_>, bodies: &[Vec<AndOr<'_>>]) {
         if is_loop(command)
             && let [body] = bodies
         {
-            return self.walk_loop(command, body, is_in_pipe);
+            return self.walk_loop(command, body);
         }
         for body in bodies
             .iter()
@@ -69,13 +64,8 @@ impl Script<'_, '_> {
 
     /// Returns the tokens after a command that the same shell runs, so that they see its variables.
     pub(super) fn rest_of_shell(&self, command: &[ShellToken]) -> Vec<ShellToken> {
-        let rest = shell::tokens(&self.text[span_of(command).end..]).unwrap_or_default();
-        let mut open = 1;
-        let within = rest.into_iter().take_while(|token| {
-            open += i32::from(token.is(&["("])) - i32::from(token.is(&[")"]));
-            open > 0
-        });
-        within.collect()
+        let rest = &self.text[span_of(command).end..self.end_of_shell];
+        shell::tokens(rest).unwrap_or_default()
     }
 
     /// Returns what a `walk` through a part of the script finds first, and drops its changes.
@@ -84,8 +74,13 @@ impl Script<'_, '_> {
         context.is_on_this_host = self.context.is_on_this_host;
         let mut script = Script::new(self.text, &mut context, self.depth);
         (script.has_pipefail, script.has_errexit) = (self.has_pipefail, self.has_errexit);
+        script.end_of_shell = self.end_of_shell;
         walk(&mut script);
-        self.context.minor_cause = self.context.minor_cause.take().or(context.minor_cause);
+        self.context.program_behind_list = self
+            .context
+            .program_behind_list
+            .take()
+            .or(context.program_behind_list);
         context.cause
     }
 }

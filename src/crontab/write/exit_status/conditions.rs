@@ -1,0 +1,74 @@
+//! Finds a job that is the condition of `if` or of a loop. Its failure then only chooses a branch.
+
+use super::settled::is_exit;
+use super::variables::StatusVariables;
+use crate::crontab::judge::doubts::is_test;
+use crate::crontab::judge::roles::{Role, reports, role_of_step};
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::steps::{ShellStep, is_among, steps};
+
+/// Returns whether a command is an `if`, or a loop that may give up, whose condition is the job. Nothing but
+/// messages and pauses depend on that.
+pub(super) fn reports_on_job(command: &[ShellToken]) -> bool {
+    let steps = steps(command);
+    let Some((condition, rest)) = steps.split_first() else {
+        return false;
+    };
+    let may_succeed_without_job = match &*command[0].text {
+        "if" => true,
+        "until" | "while" => rest.iter().any(is_test),
+        _ => false,
+    };
+    may_succeed_without_job
+        && role_without_condition(condition) > Role::Ping
+        && (rest.iter()).all(|step| reports(step) && !step.is_one_of("exit false"))
+}
+
+/// Returns such an `if` from anywhere in a script, unless a variable keeps the failure.
+pub(super) fn report_within(script: &[ShellToken]) -> Option<&[ShellToken]> {
+    let starts = (0..script.len()).filter(|at| script[*at].text == "if");
+    starts.into_iter().find_map(|start| {
+        let (before, command) = script.split_at(start);
+        let report = if command.get(1)?.text == "!" {
+            branch_for_failure(command)?
+        } else {
+            // Beside other work, the condition may be a check.
+            Some(command).filter(|_| !steps(before).iter().any(may_be_job))?
+        };
+        let is_kept = StatusVariables::assigned_in(report).decide_status_of(&[command]);
+        let is_declared = steps(command).last().is_some_and(|last| {
+            last.is_one_of("true :") || (is_exit(last) && last.arguments().eq(["0"]))
+        });
+        (reports_on_job(report) && !is_kept && !is_declared).then_some(report)
+    })
+}
+
+/// Returns the beginning of `if ! JOB; then …` with its first branch, unless that skips the rest of a round.
+fn branch_for_failure(command: &[ShellToken]) -> Option<&[ShellToken]> {
+    let end = (command.iter()).position(|word| is_among("elif else fi", &word.text))?;
+    let is_guard = steps(&command[..end])
+        .iter()
+        .any(|step| step.is_one_of("break continue"));
+    (!is_guard).then_some(&command[..end])
+}
+
+/// Returns whether a command has nothing to do but its requests, so that these are no pings.
+pub(super) fn has_only_requests(command: &[ShellStep]) -> bool {
+    !command.iter().any(may_be_job)
+}
+
+pub(super) fn may_be_job(step: &ShellStep) -> bool {
+    !reports(&without_condition(step))
+}
+
+pub(super) fn role_without_condition(step: &ShellStep) -> Role {
+    role_of_step(&without_condition(step), false)
+}
+
+/// Elsewhere, any condition counts as a test.
+fn without_condition(step: &ShellStep) -> ShellStep {
+    ShellStep {
+        is_condition: false,
+        ..step.clone()
+    }
+}
