@@ -169,14 +169,14 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
         text += "use a hook, which ends after 10 s; once every host has dblock 0.2.4 or newer, ";
     }
     if entry.contains("***") {
-        text += "with each secret and its quotes copied in place of ***, ";
+        text += "with all that each *** hides, quotes too, copied from the present entry, ";
     }
     text + "write instead:"
 }
 
 /// Returns what to do if only the user knows which program is the job.
 fn remedy_in_outline(cause: &Cause) -> String {
-    const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s";
+    const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s, with || s=$? after each later command whose failure is to count too";
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay as it is; for a mere ping, keep the key, \
@@ -191,7 +191,7 @@ fn remedy_in_outline(cause: &Cause) -> String {
             );
         }
         Cause::HttpError => {
-            return "if such an error means that the job has failed, keep the key, and give curl the option --fail".to_owned();
+            return "unless that request is only a ping, keep the key, and give curl the option --fail".to_owned();
         }
         Cause::Loop { .. } | Cause::LostVariable { .. } => return SCRIPT_FOR_LOOP.to_owned(),
         Cause::StatusInDoubleQuotes => {

@@ -466,6 +466,11 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         if ! JOB; then mail ops; fi; date      => into a script
         if ! /opt/check; then exit; fi; JOB    =>
         curl -s https://a/cron.php             => curl is 0 after an HTTP error
+        curl -f https://a/b.php; curl -f https://a/c.php => with || s=$? after each later command
+        curl u/start && curl -f u/run && curl u => a request that does any work has to stay
+        curl -f u/start; curl -f u/a.php; s=$?; curl u/$s; exit $s =>
+        bash -o pipefail -c 'curl https://a | JOB' => unless that request is only a ping
+        JOB; s=$?; curl -T log u/$s; exit $s   =>
         curl -u $LOGIN https://a/run           => give curl the option --fail
         curl https://a/cron.php >/dev/null && rm -f a => give curl the option --fail
         curl https://a/run && JOB              =>

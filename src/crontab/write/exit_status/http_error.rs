@@ -2,8 +2,8 @@
 
 use super::conditions::{has_only_requests, may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, names_file, value_of_option};
-use crate::crontab::read::shell::{ShellToken, substitutions};
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::shell::{self, ShellToken, substitutions};
+use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps};
 
 /// With these options, curl fails by itself, may be told to in a file, or prints the code for a test.
 const SETTLING_OPTIONS: &str = "-f --fail --fail-with-body -K --config -w --write-out";
@@ -11,20 +11,27 @@ const SETTLING_OPTIONS: &str = "-f --fail --fail-with-body -K --config -w --writ
 /// After other work, any request but an upload may be a ping, even if it sends a log or saves the answer. A ping
 /// must not get `--fail`, or the finished job would run again.
 pub(super) fn hides_http_error(command: &[ShellToken]) -> bool {
+    let script = shell_call(command).and_then(|call| shell::tokens(&call.script.text));
+    let tokens = script.as_deref().unwrap_or(command);
     // As in `output=$(JOB); curl -d "$output" URL`.
-    let mut substituted = command.iter().flat_map(|word| substitutions(&word.text));
+    let mut substituted = tokens.iter().flat_map(|word| substitutions(&word.text));
     let may_follow_job = substituted.any(|inner| steps(&inner).iter().any(may_be_job));
-    let steps = steps(command);
-    steps.iter().enumerate().any(|(at, request)| {
-        let does_work = || {
-            has_option(request, "-T --upload-file")
-                || (!may_follow_job && is_first_work(&steps, at))
-        };
+    let steps = steps(tokens);
+    (0..steps.len()).any(|at| {
         let is_declared = steps
             .get(at + 1)
             .is_some_and(|next| next.is_one_of("true :"));
-        ignores_http_errors(request) && does_work() && !is_declared
+        ignores_http_errors(&steps[at])
+            && !is_declared
+            && (uploads_result(&steps, at) || (!may_follow_job && is_first_work(&steps, at)))
     })
+}
+
+/// As in `JOB && curl -T FILE URL` and `JOB | curl -T - URL`.
+fn uploads_result(command: &[ShellStep], at: usize) -> bool {
+    let before = command[..at].last();
+    has_option(&command[at], "-T --upload-file")
+        && before.is_some_and(|step| is_among("&& |", &step.operator_after))
 }
 
 fn ignores_http_errors(step: &ShellStep) -> bool {

@@ -478,7 +478,10 @@ impl<'s, 'a> Script<'s, 'a> {
         for ping in parts.pings {
             self.stop_counting(ping.tokens);
         }
-        if may_do_work(parts.pings) {
+        // In `curl URL/start && curl URL/run && curl URL/done`, the job is in the middle.
+        let may_be_start =
+            work.is_ping() && parts.pings.iter().filter(|it| it.is_ping()).count() > 1;
+        if may_be_start || may_do_work(parts.pings) {
             self.give_up(Obstacle::UnclearIntent);
         }
         let span = span_of(first.tokens).start..span_of(last.tokens).end;

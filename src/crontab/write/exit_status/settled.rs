@@ -90,7 +90,8 @@ fn status_variables(job: &AndOr<'_>, later: &[AndOr<'_>]) -> StatusVariables {
     let mut keepers = Vec::from_iter(later.first());
     // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
     if job.role() < Role::Job {
-        let after_work = later.windows(2).filter(|pair| is_work(&pair[0]));
+        let may_be_job = |command: &AndOr<'_>| is_work(command) || command.role() == job.role();
+        let after_work = later.windows(2).filter(|pair| may_be_job(&pair[0]));
         keepers.extend(after_work.map(|pair| &pair[1]));
     }
     keepers.retain(|command| keeps_status(command));
