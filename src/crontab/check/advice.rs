@@ -19,6 +19,8 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
+const KEEP_STATUS: &str =
+    "JOB; s=$?; …; exit $s, with || s=$? after each later command whose failure is to count too";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -176,7 +178,6 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 
 /// Returns what to do if only the user knows which program is the job.
 fn remedy_in_outline(cause: &Cause) -> String {
-    const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s, with || s=$? after each later command whose failure is to count too";
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay as it is; for a mere ping, keep the key, \
@@ -191,7 +192,9 @@ fn remedy_in_outline(cause: &Cause) -> String {
             );
         }
         Cause::HttpError => {
-            return "unless that request is only a ping, keep the key, and give curl the option --fail".to_owned();
+            return "unless that request is only a ping, keep the key, and give curl the option \
+                    --fail"
+                .to_owned();
         }
         Cause::Loop { .. } | Cause::LostVariable { .. } => return SCRIPT_FOR_LOOP.to_owned(),
         Cause::StatusInDoubleQuotes => {

@@ -576,6 +576,16 @@ fn a_dispatcher_gets_no_second_entry_to_write_instead() {
 }
 
 #[test]
+fn the_entry_for_a_dispatcher_comes_with_a_warning_that_it_hides_failures() {
+    let text = "* * * * * curl -fs https://a/cron.php\n";
+    let conversion = format!("{:?}", converted(text, Some(Format::User)).expect(text));
+    assert!(
+        conversion.contains("if dblock need not see its failures"),
+        "{conversion}"
+    );
+}
+
+#[test]
 fn the_entry_to_write_instead_shows_no_secret() {
     for command in [
         "mysqldump -psesame db | gzip >/dump\n",
