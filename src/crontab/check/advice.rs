@@ -171,7 +171,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
         text += "use a hook, which ends after 10 s; once every host has dblock 0.2.4 or newer, ";
     }
     if entry.contains("***") {
-        text += "with all that each *** hides, quotes too, copied from the present entry, ";
+        text += "with each *** replaced by all that it hides, quotes too, ";
     }
     text + "write instead:"
 }

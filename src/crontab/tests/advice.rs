@@ -471,6 +471,8 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         curl -f u/start; curl -f u/a.php; s=$?; curl u/$s; exit $s =>
         bash -o pipefail -c 'curl https://a | JOB' => unless that request is only a ping
         JOB; s=$?; curl -T log u/$s; exit $s   =>
+        JOB && curl -f https://a; /opt/other   => status of other, not of job
+        JOB && curl https://a/x.php; rm -f a   => status of rm, not of job
         curl -u $LOGIN https://a/run           => give curl the option --fail
         curl https://a/cron.php >/dev/null && rm -f a => give curl the option --fail
         curl https://a/run && JOB              =>

@@ -34,7 +34,7 @@ use crate::masking::without_likely_passwords;
 
 #[derive(Debug)]
 pub(in crate::crontab) struct WrongStatus {
-    /// The first of its causes.
+    /// The first of its causes that hides a failure, or else the first of all.
     pub cause: Cause,
     /// The entry that has none of them, with the same key and with its secrets masked.
     pub entry: Result<String, Obstacle>,

@@ -150,7 +150,12 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     fn found(&mut self, cause: Cause) {
-        self.context.assumptions.has_no_check |= !matches!(cause, Cause::Ping { .. });
+        let is_ping = |cause: &Cause| matches!(cause, Cause::Ping { .. });
+        if !is_ping(&cause) {
+            self.context.assumptions.has_no_check = true;
+            // A hidden failure is mended first, or a ping in a hook would report it as a success.
+            self.context.cause.take_if(|earlier| is_ping(earlier));
+        }
         self.context.cause.get_or_insert(cause);
     }
 
@@ -429,7 +434,6 @@ impl<'s, 'a> Script<'s, 'a> {
         self.work(&parts, position);
         self.ping_before_job(parts.work);
         let job = name_of_work(and_or);
-        // A failure that is hidden is the graver cause, so it is found first.
         self.handlers(&parts, job.clone(), position);
         self.pings(&parts, job, before, position);
     }
