@@ -133,6 +133,11 @@ impl Variants {
         all.map(|variant| variant.last).max()
     }
 
+    /// The same for commands that differ in more than a date or a long number.
+    pub(crate) fn last_seen_by_id(&self) -> Option<HostTime> {
+        self.by_id.iter().map(|variant| variant.last).max()
+    }
+
     pub(crate) fn has_different_ids(&self) -> bool {
         !self.by_id.is_empty()
     }

@@ -64,12 +64,11 @@ impl Observer<'_> {
     ) {
         let variants = &mut self.evidence.variants;
         let records = &self.job.records;
-        let last_difference = variants.last_seen();
         let is_brief_absence = |last| due_time.since(last) < ABSENCE;
-        let goes_on = last_difference.is_some_and(|last| records.is_recent(last));
+        let goes_on = variants.last_seen().is_some_and(|it| records.is_recent(it));
         let is_current = |last| records.is_recent(last) || (goes_on && is_brief_absence(last));
-        let have_agreed =
-            !variants.keep_commands(is_current) && !last_difference.is_some_and(is_brief_absence);
+        let have_just_differed = variants.last_seen_by_id().is_some_and(is_brief_absence);
+        let have_agreed = !variants.keep_commands(is_current) && !have_just_differed;
         // After a pause in which the hosts have agreed, other commands are another suspicion.
         if have_agreed {
             variants.drop_suspicion_if(|known| {
@@ -212,6 +211,24 @@ mod tests {
         };
         assert_eq!(printed("run --canary"), [24]);
         assert_eq!(printed("run billing"), [24, 103]);
+    }
+
+    #[test]
+    fn a_number_that_differs_now_and_then_does_not_make_other_commands_old_news() {
+        let mut key = TestKey::default();
+        let mut printed = Vec::new();
+        for minute in (60..7500).step_by(30) {
+            let commands = match minute {
+                ..1900 => ["run a 10001", "run b 10001"],
+                1900..5370 if minute % 150 == 0 => ["run a 10001", "run a 10002"],
+                1900..5370 => ["run a 10001"; 2],
+                5370.. => ["run c 10001", "run d 10001"],
+            };
+            let start = |host, command| start_of_any_line(host, "*/30 * * * *", command, minute);
+            key.run(&start("web-1", commands[0]), 0);
+            printed.extend(key.arrive(&start("web-2", commands[1])).remarks.warning);
+        }
+        assert_eq!(printed.len(), 2, "{printed:?}");
     }
 
     #[test]
