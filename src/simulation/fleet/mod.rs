@@ -99,6 +99,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         130_006_784,
         171_001_336,
         185_001_415,
+        205_004_427,
     ] {
         let scenario = swarm::draw(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {

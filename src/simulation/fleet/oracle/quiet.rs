@@ -36,11 +36,12 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             .mails
             .iter()
             .filter(|(_, start)| !start.has_run && cause.start <= start.life.start)
-            // So has one that has waited for a run whose end was never recorded.
+            // So has one that has waited for a run that was interrupted, or whose end was never recorded.
             .filter(|(_, start)| {
-                truth
-                    .runs_for(start.due)
-                    .all(|run| run.is_recorded || run.end == RunEnd::Running)
+                truth.runs_for(start.due).all(|run| {
+                    (run.is_recorded && run.end != RunEnd::Interrupted)
+                        || run.end == RunEnd::Running
+                })
             })
             // A mismatch is a cause of its own.
             .filter(|(mail, _)| {
