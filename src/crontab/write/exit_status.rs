@@ -5,6 +5,7 @@
 
 mod cause;
 mod conditions;
+mod exit;
 mod hook;
 mod http_error;
 mod later;

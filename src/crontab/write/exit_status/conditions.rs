@@ -1,6 +1,6 @@
 //! Finds a job that is the condition of `if` or of a loop. Its failure then only chooses a branch.
 
-use super::settled::is_exit;
+use super::exit::is_exit;
 use super::variables::StatusVariables;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Role, reports, role_of_step};

@@ -1,6 +1,6 @@
 //! Finds the program that makes the list for a loop. If it fails, the loop has no rounds for it, and succeeds.
 
-use super::settled::is_exit;
+use super::exit::is_exit;
 use super::variables::{assigned_name, uses_variable};
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Role, role_of_step};

@@ -7,14 +7,14 @@ use std::ops::Range;
 
 use super::cause::{Assumptions, Cause, Obstacle};
 use super::conditions::{report_within, reports_on_job};
+use super::exit::{TESTS, is_exit, is_exit_with_chosen_status};
 use super::hook;
 use super::later::{Fate, can_add_status, fate_of_status};
 use super::main_program::position_of_reported_job;
 use super::names::{first_program, main_program, name_of_last_status, name_of_work, names_of_work};
 use super::pipefail::{differs_in_bash, program_that_would_fail, shell_with_pipefail};
 use super::settled::{
-    TESTS, exits, has_assignment_for_failure, ignores_all_failures, is_exit,
-    is_exit_with_chosen_status, sections, sets_status_itself,
+    exits, has_assignment_for_failure, ignores_all_failures, sections, sets_status_itself,
 };
 use super::sourced::position_of_sourced_job;
 use super::unclear::{

@@ -2,15 +2,14 @@
 
 use std::ops::Range;
 
+use super::exit::is_exit;
 use super::main_program::{is_work, position_of_reported_job, reads_status};
 use super::variables::StatusVariables;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, split_reserved, steps};
+use crate::crontab::read::steps::{split_reserved, steps};
 use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
-
-pub(super) const TESTS: &str = "test [ [[";
 
 /// Splits a list after each `exit` that settles the status of what precedes it, if more work follows. The one
 /// in `CHECK || exit 0; JOB` does. The one in `JOB; cd DIR || exit 1; JOB2` says nothing about JOB.
@@ -54,10 +53,6 @@ fn pipeline_exits(pipeline: &Pipeline<'_>) -> bool {
         CommandKind::Subshell(_) => false,
         CommandKind::Compound(_) => steps(command.tokens).iter().any(is_exit),
     }
-}
-
-pub(super) fn is_exit(step: &ShellStep) -> bool {
-    step.is_one_of("exit")
 }
 
 /// Returns whether the last command of a list declares that no failure counts.
@@ -141,15 +136,6 @@ fn exits_on_failure(job: &AndOr<'_>) -> bool {
 
 fn is_only_exit(command: &AndOr<'_>) -> bool {
     command.tokens[0].text == "exit"
-}
-
-/// A bare `exit`, like `exit $?`, only passes on the status of the command before it.
-pub(super) fn is_exit_with_chosen_status(step: &ShellStep) -> bool {
-    is_exit(step) && step.arguments().any(|word| word != "$?")
-}
-
-pub(super) fn decides_status(step: &ShellStep) -> bool {
-    step.is_one_of(TESTS) || is_exit_with_chosen_status(step)
 }
 
 /// As in `JOB && break`.

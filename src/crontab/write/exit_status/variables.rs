@@ -1,6 +1,6 @@
 //! Whether a status that a script keeps in a variable becomes the status of its shell.
 
-use super::settled::{decides_status, is_exit};
+use super::exit::{decides_status, is_exit};
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};

@@ -2,11 +2,12 @@
 
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::has_only_requests;
+use super::super::exit::decides_status;
 use super::super::loop_list::{ShellOptions, unchecked_program};
 use super::super::main_program::{position_of_reported_job, position_of_work, reads_status};
 use super::super::names::{name_of, name_of_work};
 use super::super::settled::{
-    decides_status, exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
+    exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
     sets_status_itself,
 };
 use super::super::variables::StatusVariables;
