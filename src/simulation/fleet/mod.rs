@@ -100,6 +100,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         171_001_336,
         185_001_415,
         205_004_427,
+        205_006_937,
     ] {
         let scenario = swarm::draw(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {

@@ -81,6 +81,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     overdue.find(|due| !is_excused(due))?;
     match truth.run_at(now) {
         Some(run) if now - run.life.start <= truth.time_limit(run, |_, _| true) + MINUTE => None,
+        Some(run) if is_first_run_after_restore_and_in_grace(truth, run, now) => None,
         Some(_) => Some("a job that hangs is not critical"),
         // A host that has died looks alive until its lease has expired.
         None if truth
@@ -91,6 +92,15 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
         }
         None => Some("an overdue job is not critical"),
     }
+}
+
+/// alerts.md: STUCK is only a warning "while the run is within its grace". After a restore, the due times before
+/// that run do not shorten its grace, because the store may have lost their successes.
+fn is_first_run_after_restore_and_in_grace(truth: &Truth<'_>, run: &Run, now: i64) -> bool {
+    let last_success = truth.successes().rfind(|it| it.life.end <= now);
+    let due = truth.dues.iter().find(|due| due.at == run.due);
+    last_success.is_some_and(|it| truth.is_forgotten(it.life.end, now))
+        && due.is_some_and(|due| now <= due.at + due.grace + MINUTE)
 }
 
 /// Asks of the hosts that look at the end of the span.
