@@ -129,8 +129,8 @@ impl Variants {
 
     /// Returns the last due time at which any commands have differed.
     pub(crate) fn last_seen(&self) -> Option<HostTime> {
-        let all = self.by_id.iter().chain(&self.by_text);
-        all.map(|variant| variant.last).max()
+        let by_text = self.by_text.iter().map(|variant| variant.last);
+        by_text.chain(self.last_seen_by_id()).max()
     }
 
     /// The same for commands that differ in more than a date or a long number.

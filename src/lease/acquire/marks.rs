@@ -1,5 +1,5 @@
-//! The check-ins of a run with `--once` or `--order`, at the same stages as those of a scheduled
-//! job.
+//! The check-ins of a run with `--once` or `--order`: before each attempt, after a grant, and
+//! before it gives up.
 
 use super::parts::Pending;
 use super::{Acquisition, Refusal, Step};
@@ -9,6 +9,15 @@ use crate::schedule::Stage;
 use crate::system::clock::Tick;
 
 impl Acquisition {
+    /// Makes another attempt, unless a mark has made the run needless in the meantime. The check
+    /// after the grant would come too late for a success in the slot, which the grant replaces.
+    pub(super) fn acquire_unless_marked(&mut self, slot: Option<u16>, now: Tick) -> Step {
+        match self.wanted.condition {
+            Some(_) => self.confirm(Pending::Attempt(slot), now),
+            None => self.acquire(slot, now),
+        }
+    }
+
     pub(super) fn check_mark(&mut self, condition: Condition, stage: Stage, now: Tick) -> Step {
         // A number counts from the start of its job, a success only from the end.
         let starts = matches!((condition, stage), (Condition::Order(_), Stage::Granted(_)));
@@ -24,14 +33,19 @@ impl Acquisition {
         if self.aborted.is_some() {
             return self.give_up(now);
         }
-        self.contact.succeeded();
+        let pending = self.check_ins.take_pending();
+        // A store that refuses every attempt may still answer the reads between them.
+        if !matches!(pending, Some(Pending::Attempt(_))) {
+            self.contact.succeeded();
+        }
         self.check_ins.allow_attempts();
-        match (self.check_ins.take_pending(), mark) {
+        match (pending, mark) {
             (Some(Pending::Grant(grant, sent)), mark) => {
                 self.use_grant_unless(mark.map(Refusal::Marked), grant, sent, now)
             }
             (_, Some(mark)) => self.end(Refusal::Marked(mark), now),
             (Some(Pending::Rows(rows)), None) => self.end(Refusal::Busy(rows), now),
+            (Some(Pending::Attempt(slot)), None) => self.acquire(slot, now),
             (None, None) => self.acquire(None, now),
         }
     }

@@ -86,11 +86,11 @@ impl Acquisition {
         {
             let slot = expired.slot;
             self.retries.note_takeover(expired);
-            return self.acquire(Some(slot), now);
+            return self.acquire_unless_marked(Some(slot), now);
         }
         let refusals = self.retries.count_refusal();
         if refusals <= self.retries.allowed_at_once(&self.wanted.terms) {
-            return self.acquire(free_slot, now);
+            return self.acquire_unless_marked(free_slot, now);
         }
         if self.deadline().is_some_and(|moment| now >= moment) {
             return self.end(Refusal::Busy(obstacles), now);

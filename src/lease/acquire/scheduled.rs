@@ -31,7 +31,7 @@ impl Acquisition {
     pub(super) fn start_over(&mut self, now: Tick) -> Step {
         match self.check_ins.before_attempt() {
             Some(stage) => self.check_in(stage, now),
-            None => self.acquire(None, now),
+            None => self.acquire_unless_marked(None, now),
         }
     }
 
@@ -115,6 +115,7 @@ impl Acquisition {
                 }
                 self.acquire(None, now)
             }
+            (Some(Pending::Attempt(slot)), _) => self.acquire(slot, now),
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
                 let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, Vec::new()));
                 self.use_grant_unless(refusal, grant, sent, now)

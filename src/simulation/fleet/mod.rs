@@ -101,6 +101,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         185_001_415,
         205_004_427,
         205_006_937,
+        210_002_718,
     ] {
         let scenario = swarm::draw(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {

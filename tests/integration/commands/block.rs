@@ -11,10 +11,7 @@ on_every_fleet!(
 );
 
 fn a_blocked_command_does_not_make_a_finished_job_run_again(fleet: &Fleet) {
-    let runs = || {
-        let start = fleet.cron("--every 1d", "echo ran").wait().code(0);
-        start.text().contains("ran")
-    };
+    let runs = || fleet.runs("--every 1d");
     let other_command = || fleet.dblock("run --key $K true");
     assert!(runs());
     fleet.dblock("block $K --reason 'new disks'").code(0);

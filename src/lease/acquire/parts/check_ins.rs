@@ -14,9 +14,11 @@ pub(crate) struct CheckIns {
     remarks: Remarks,
 }
 
-/// A result that counts only if the next check-in confirms it.
+/// A step that is taken only if the next check-in confirms it.
 #[derive(Clone, Debug, Hash)]
 pub(crate) enum Pending {
+    /// Another attempt, at this slot or at any.
+    Attempt(Option<u16>),
     /// A grant, and when its request was sent.
     Grant(Grant, Tick),
     /// Rows that end the wait.
@@ -45,9 +47,10 @@ impl CheckIns {
         self.before_attempt = None;
     }
 
-    /// Puts a result aside, and returns the stage of the check-in that has to confirm it.
+    /// Puts a step aside, and returns the stage of the check-in that has to confirm it.
     pub(crate) fn hold_back(&mut self, pending: Pending) -> Stage {
         let stage = match &pending {
+            Pending::Attempt(_) => Stage::Polling,
             Pending::Grant(grant, _) => Stage::Granted(grant.token),
             Pending::Rows(_) => Stage::Refused,
         };

@@ -1,6 +1,7 @@
 //! Store errors, unknown outcomes and signals.
 
 use super::*;
+use crate::records::Condition;
 
 #[test]
 fn a_waiter_retries_transient_errors() {
@@ -335,4 +336,21 @@ fn a_run_that_may_have_been_granted_the_key_outlasts_a_refused_login() {
     let now = machine.wake_at().expect("a moment");
     request(machine.timer(now));
     assert!(refuse_until_the_end(machine, now) >= at(5000));
+}
+
+#[test]
+fn reading_the_mark_between_failed_attempts_does_not_end_the_outage() {
+    let mut wanted = wanted(WaitLimit::Forever);
+    wanted.condition = Some(Condition::Once);
+    let (mut machine, mut step) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
+    let mut now = at(0);
+    for _ in 0..10 {
+        assert!(matches!(step, Step::Ask(Call::CheckMark(_))), "{step:?}");
+        request(machine.answer(now, Reply::MarkChecked(Ok(None)), now));
+        assert!(matches!(machine.answer(now, lost_reply(), now), Step::Wait));
+        let (_, length) = machine.outage(now).expect("an outage");
+        assert_eq!(length, now - at(0));
+        now = machine.wake_at().expect("a moment");
+        step = machine.timer(now);
+    }
 }

@@ -99,7 +99,10 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
 fn is_first_run_after_restore_and_in_grace(truth: &Truth<'_>, run: &Run, now: i64) -> bool {
     let last_success = truth.successes().rfind(|it| it.life.end <= now);
     let due = truth.dues.iter().find(|due| due.at == run.due);
-    last_success.is_some_and(|it| truth.is_forgotten(it.life.end, now))
+    let previous = truth.last_run_ended_by(run.life.start);
+    let is_forgotten = |it: &Run| truth.is_forgotten(it.life.end, now);
+    last_success.is_some_and(is_forgotten)
+        && previous.is_some_and(is_forgotten)
         && due.is_some_and(|due| now <= due.at + due.grace + MINUTE)
 }
 

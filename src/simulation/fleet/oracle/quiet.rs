@@ -37,11 +37,11 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             .iter()
             .filter(|(_, start)| !start.has_run && cause.start <= start.life.start)
             // So has one that has waited for a run that was interrupted, or whose end was never recorded.
-            .filter(|(_, start)| {
-                truth.runs_for(start.due).all(|run| {
-                    (run.is_recorded && run.end != RunEnd::Interrupted)
-                        || run.end == RunEnd::Running
-                })
+            .filter(|(mail, start)| {
+                let mut ended = truth
+                    .runs_for(start.due)
+                    .filter(|run| run.life.end <= mail.at);
+                ended.all(|run| run.is_recorded && run.end != RunEnd::Interrupted)
             })
             // A mismatch is a cause of its own.
             .filter(|(mail, _)| {

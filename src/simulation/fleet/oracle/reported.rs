@@ -43,7 +43,11 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
     // failure only if no run succeeds within that grace."
     // Not in the manual of 0.2.3: the store keeps no beginnings of earlier runs, so a late run counts from its due time.
-    let within_grace = due.at..due.at + due.grace + MINUTE;
+    let end_of_grace = due.at + due.grace + MINUTE;
+    // jobs.md: after a declaration, "the job does not become overdue at its old time". The grace of a due time
+    // that is still open counts from the nearest new time.
+    let is_moved = truth.has_edit_in(due.at..end_of_grace);
+    let within_grace = due.at..end_of_grace + if is_moved { truth.job.period / 2 } else { 0 };
     let has_timely_success = truth.successes().any(|run| {
         within_grace.contains(&run.life.start.min(run.due.max(due.at))) && run.life.start >= due.at
     });

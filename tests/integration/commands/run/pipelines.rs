@@ -36,6 +36,7 @@ on_all_stores!([
     success_is_remembered_until_retire,
     status_shows_what_a_key_remembers,
     builds_in_random_order_never_go_back,
+    a_waiter_that_is_no_longer_needed_leaves_a_success_alone,
     waiting_writer_goes_before_later_readers,
     dead_holders_of_either_kind_are_taken_over,
     runs_that_wait_for_each_other_are_diagnosed,
@@ -92,6 +93,31 @@ fn timing_dead_waiters_cost_one_delay_together(host: &Host) {
         "{:?}",
         began.elapsed()
     );
+}
+
+fn a_waiter_that_is_no_longer_needed_leaves_a_success_alone(host: &Host) {
+    for (key, first, waiting, daily, status) in [
+        ("order", "--order 1", "--order 2", "--order 3", 79),
+        ("once", "--once", "--once", "", 0),
+    ] {
+        let files = cleanup::directory();
+        let run = |options: &str| host.call(&format!("run --key {key} --wait 100s {options}"));
+        let holder = run(first).cwd(files.path()).hold(UNTIL_GATE);
+        let waiter = run(&format!("{waiting} --wake poll echo ran")).start();
+        wait::until("the waiter to queue", || {
+            let rows = host.call(&format!("status --json {key}")).run().json();
+            wait::check(rows[0]["waiters"][0].is_object(), rows.to_string())
+        });
+        waiter.signal(SIGSTOP);
+        open_gate(files.path());
+        holder.wait().code(0);
+        let daily_job = || run(&format!("--once-per 1d {daily} true")).run();
+        daily_job().code(0);
+
+        waiter.signal(SIGCONT);
+        assert_eq!(waiter.wait().code(status).text(), "", "{key}");
+        daily_job().code(75);
+    }
 }
 
 fn open_gate(files: &Path) {
