@@ -5,6 +5,7 @@
 
 mod cause;
 mod conditions;
+mod context;
 mod exit;
 mod hook;
 mod http_error;
@@ -20,8 +21,9 @@ mod unclear;
 mod variables;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
+use self::context::Context;
 use self::http_error::hides_http_error;
-use self::script::{Context, Script};
+use self::script::Script;
 use crate::crontab::host::{CronHost, need_of_shell};
 use crate::crontab::judge::doubts::is_dispatcher;
 use crate::crontab::read::command::{are_plain_words, script_of_conversion};

@@ -1,11 +1,12 @@
 //! The parts of a script in which dblock finds a wrong status, but rewrites nothing.
 
 use super::super::cause::{Cause, Obstacle};
+use super::super::context::Context;
 use super::super::main_program::position_of_work;
 use super::super::names::first_program;
 use super::super::unclear::job_of_find;
 use super::loops::is_loop;
-use super::{Context, Position, Script};
+use super::{Position, Script};
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::indirect_shell_call;
 use crate::crontab::read::syntax::{AndOr, Command, span_of};

@@ -1,0 +1,141 @@
+//! Commands that are separated by `;` or `&`. A list has the status of its last command.
+
+use super::super::cause::{Cause, Obstacle};
+use super::super::conditions::reports_on_job;
+use super::super::later::{Fate, can_add_status, fate_of_status};
+use super::super::main_program::position_of_reported_job;
+use super::super::names::{first_program, name_of_last_status, name_of_work};
+use super::super::settled::{
+    exits, has_assignment_for_failure, ignores_all_failures, sections, sets_status_itself,
+};
+use super::super::unclear::{is_clearly_the_job, is_conditional, tests_before_program};
+use super::{Position, Script};
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::syntax::{AndOr, span_of};
+
+impl Script<'_, '_> {
+    /// Rewrites commands that are separated by `;` or `&`.
+    pub(super) fn list(&mut self, list: &[AndOr<'_>], position: Position) {
+        if let Some(last) = list.last().filter(|it| reports_on_job(it.tokens)) {
+            self.job_in_condition(last.tokens, Obstacle::UnclearIntent);
+        }
+        for section in sections(list) {
+            let Some(main) = position_of_reported_job(&list[section.clone()]) else {
+                continue;
+            };
+            let (main, is_last) = (section.start + main, section.end == list.len());
+            // The pipe in `ps ax | grep -q x && exit; JOB` belongs to a check.
+            if is_last || !is_conditional(&list[main]) {
+                self.around_job(&list[..section.end], main, position.of_part(is_last));
+            }
+        }
+    }
+
+    pub(super) fn job_in_condition(&mut self, command: &[ShellToken], obstacle: Obstacle) {
+        self.found(Cause::Handled {
+            job: first_program(command),
+            by: format!("the '{}'", command[0].text),
+        });
+        self.give_up(obstacle);
+    }
+
+    /// Rewrites a list from its main program on.
+    fn around_job(&mut self, list: &[AndOr<'_>], main: usize, position: Position) {
+        let (before, job, later) = (&list[..main], &list[main], &list[main + 1..]);
+        let Some(last) = later.last() else {
+            self.background(job);
+            return self.and_or(job, before, position);
+        };
+        if ignores_all_failures(last) {
+            return;
+        }
+        if job.ampersand.is_some() {
+            let waits_for_job = |step: &ShellStep| step.is_one_of("wait") && step.words.len() > 1;
+            if !later
+                .iter()
+                .any(|it| steps(it.tokens).iter().any(waits_for_job))
+            {
+                let job = name_of_work(job);
+                self.found(Cause::Background { job });
+                self.give_up(Obstacle::Parallel);
+            }
+            return;
+        }
+        let is_settled = sets_status_itself(&list[main..]);
+        if is_settled && has_assignment_for_failure(job) {
+            return self.work(&job.parts(), Position::Within);
+        }
+        self.and_or(job, before, Position::Within);
+        if !self.stops_at_failure_of(job) && !is_settled {
+            self.found(Cause::Replaced {
+                job: name_of_work(job),
+                by: name_of_last_status(&Vec::from_iter(
+                    list.iter().flat_map(|it| steps(it.tokens)),
+                )),
+            });
+            // An `exit` would come before the one that returns the job's status.
+            if list[main..].iter().any(exits)
+                || self.has_errexit
+                || job.parts().is_guarded()
+                || tests_before_program(later)
+                || !is_clearly_the_job(job, later)
+            {
+                self.give_up(Obstacle::UnclearIntent);
+            }
+            self.keep_status_until_end(job, later, position);
+        }
+    }
+
+    /// `set -e` does not apply to a command that `&&` follows.
+    pub(super) fn stops_at_failure_of(&self, job: &AndOr<'_>) -> bool {
+        let parts = job.parts();
+        self.has_errexit
+            && (parts.work.len() + parts.pings.len() == 1 || !parts.handlers.is_empty())
+    }
+
+    /// Turns `JOB; LATER` into `JOB; s=$?; LATER; exit $s`.
+    fn keep_status_until_end(&mut self, job: &AndOr<'_>, later: &[AndOr<'_>], position: Position) {
+        let variable = self.variable;
+        let mut end = span_of(job.tokens).end;
+        self.edits.insert(end, format!("; {variable}=$?"));
+        self.read_kept_status(later[0].tokens);
+        let mut separator = ";";
+        for (at, command) in later.iter().enumerate() {
+            end = span_of(command.tokens).end;
+            match fate_of_status(later, at) {
+                Fate::Ignored => {}
+                Fate::NoLongerCounts => self.stop_counting(command.tokens),
+                Fate::Counts => {
+                    if !can_add_status(command, &later[at + 1..]) {
+                        self.give_up(Obstacle::TooIntricate);
+                    }
+                    self.and_or(command, &[], Position::Within);
+                    self.edits.insert(end, format!(" || {variable}=$?"));
+                }
+            }
+            (end, separator) = match command.ampersand {
+                Some(ampersand) => (ampersand.span.end, ""),
+                None => (end, ";"),
+            };
+        }
+        let exit = self.exit(position);
+        self.edits.insert(end, format!("{separator} {exit}"));
+    }
+
+    /// Removes the `&` after the last command of a list.
+    fn background(&mut self, job: &AndOr<'_>) {
+        let Some(ampersand) = job.ampersand else {
+            return;
+        };
+        self.found(Cause::Background {
+            job: name_of_work(job),
+        });
+        let precedes_brace = self.text[ampersand.span.end..]
+            .trim_start()
+            .starts_with('}');
+        let span = span_of(job.tokens).end..ampersand.span.end;
+        self.edits
+            .replace(span, if precedes_brace { ";" } else { "" });
+    }
+}

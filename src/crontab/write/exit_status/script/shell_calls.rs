@@ -1,0 +1,138 @@
+//! The shells that an entry starts: their options, their quoting, and the scripts that they get.
+
+use super::super::cause::{Cause, Obstacle};
+use super::super::conditions::{report_within, reports_on_job};
+use super::super::context::Context;
+use super::super::names::first_program;
+use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
+use super::super::sourced::position_of_sourced_job;
+use super::{Position, Script};
+use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
+use crate::crontab::read::steps::{ShellCall, shell_call, steps};
+use crate::crontab::read::syntax;
+
+/// How deeply scripts within scripts are followed.
+const DEPTH_MAX: usize = 4;
+
+impl<'s, 'a> Script<'s, 'a> {
+    /// Returns the words to write in place of those that dblock runs. They are a script only if
+    /// they start a shell.
+    pub(in super::super) fn rewrite_outermost(
+        words: &'s str,
+        context: &'s mut Context<'a>,
+    ) -> String {
+        let mut script = Self::new(words, context, 0);
+        let tokens = shell::tokens(words).unwrap_or_default();
+        if let Some(call) = shell_call(&tokens) {
+            // A hook would run without a launcher such as sudo, and without a login shell's variables.
+            let is_bare_shell = call.program.span.start == 0 && call.is_shell();
+            let position = if is_bare_shell && !call.has_flag('l') {
+                Position::EndOfJob
+            } else {
+                Position::EndOfShell
+            };
+            script.shell_call(&call, position);
+        } else {
+            script.indirect_job(&tokens);
+        }
+        script.rewritten()
+    }
+
+    /// Rewrites the script of `SHELL -c SCRIPT`.
+    pub(super) fn shell_call(&mut self, call: &ShellCall, position: Position) {
+        let text = &call.script.text;
+        let mut tokens = shell::tokens(text).unwrap_or_default();
+        if let Some(at) = position_of_sourced_job(&tokens) {
+            // The file then counts like a program. But it may call `exit`, or change the shell's state.
+            tokens.remove(at);
+            self.give_up(Obstacle::TooIntricate);
+        }
+        let Some(list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
+            return;
+        };
+        let written = &self.text[call.script.span.clone()];
+        let is_replaced_early = shell::with_variable_for_status(written, self.variable) != written;
+        // In `JOB; sh -c "notify $?"`, that is intended.
+        let follows_own_command = text
+            .split("$?")
+            .next()
+            .is_some_and(|it| it.contains([';', '|', '&']));
+        if is_replaced_early && follows_own_command {
+            self.found(Cause::StatusInDoubleQuotes);
+            return self.give_up(Obstacle::UnclearIntent);
+        }
+        // Whoever reads these statuses knows of pipes, and any further command would reset them.
+        let reads_pipestatus = text.to_lowercase().contains("pipestatus");
+        if reads_pipestatus && steps(&tokens).iter().any(|step| step.is_one_of("exit")) {
+            return;
+        }
+        if reads_pipestatus {
+            self.give_up(Obstacle::TooIntricate);
+        }
+        let job = self.context.job;
+        let is_dash = self.context.is_on_this_host
+            && self.context.host.is_dash(&call.program.text, job.path());
+        let sets = |fits: fn(&str) -> bool| {
+            let mut settings = steps(&tokens).into_iter();
+            settings.any(|step| step.is_one_of("set") && step.arguments().any(fits))
+        };
+        let mut inner = Script::new(text, self.context, self.depth + 1);
+        inner.shell = call.program.file_name().to_owned();
+        inner.has_pipefail = call.has_option("pipefail") || sets(|word| word == "pipefail");
+        inner.has_errexit = call.has_flag('e')
+            || call.has_option("errexit")
+            || sets(|word| word == "errexit" || (word.starts_with('-') && word.contains('e')));
+        if is_dash {
+            inner.redirections_of_bash(&tokens);
+        }
+        let ends_in_report = list.last().is_some_and(|last| reports_on_job(last.tokens));
+        if !ends_in_report && let Some(report) = report_within(&tokens) {
+            // An `exit` in its place would skip what follows, or the further rounds of a loop.
+            inner.job_in_condition(report, Obstacle::TooIntricate);
+        }
+        inner.list(&list, position);
+        let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
+        if needs_pipefail && is_dash && differs_in_bash(text) {
+            self.give_up(Obstacle::TooIntricate);
+        }
+
+        let mut word = written.to_owned();
+        if script != *text {
+            // Within double quotes, the outer shell has a say in what the script is.
+            if call.script.kind != TokenKind::Literal && unquoted(written).is_none() {
+                self.give_up(Obstacle::TooIntricate);
+            }
+            word = quoted(&script);
+        }
+        if needs_pipefail && call.is_shell() {
+            let name = &self.text[call.program.span.clone()];
+            let shell = shell_with_pipefail(name, job, self.context.host);
+            self.edits.replace(call.program.span.clone(), shell);
+        } else if needs_pipefail {
+            // flock and su choose the shell themselves.
+            let shell = shell_with_pipefail("sh", job, self.context.host);
+            match unquoted(&word) {
+                Some(_) => word = quoted(&format!("{shell} -c {word}")),
+                None => self.give_up(Obstacle::TooIntricate),
+            }
+        }
+        self.edits.replace(call.script.span.clone(), word);
+    }
+
+    /// Turns each `&>FILE` into `>FILE 2>&1`.
+    fn redirections_of_bash(&mut self, tokens: &[ShellToken]) {
+        for command in tokens.split(ShellToken::is_control) {
+            for pair in command.windows(2) {
+                let [operator, file] = pair else { continue };
+                if operator.kind == TokenKind::Redirection
+                    && let Some(portable) = operator.text.strip_prefix('&')
+                {
+                    self.edits.replace(operator.span.clone(), portable);
+                    self.edits.insert(file.span.end, " 2>&1");
+                    let job = first_program(command);
+                    self.found(Cause::RedirectionOfBash { job });
+                }
+            }
+        }
+    }
+}
