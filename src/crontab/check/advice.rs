@@ -85,6 +85,7 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::HttpError => {
             format!("the exit status of curl is 0 after an HTTP error such as 500, {HIDDEN}")
         }
+        Cause::SeveralUrls => format!("the exit status of curl is that of its last URL, {HIDDEN}"),
         Cause::StatusInDoubleQuotes => {
             format!(
                 "between double quotes, the outer shell replaces $? before the job runs, {HIDDEN}"
@@ -193,7 +194,12 @@ fn remedy_in_outline(cause: &Cause) -> String {
         }
         Cause::HttpError => {
             return "unless that request is only a ping, keep the key, and give curl the option \
-                    --fail"
+                    --fail, and --fail-early too if it has several URLs"
+                .to_owned();
+        }
+        Cause::SeveralUrls => {
+            return "unless one of them is only a ping, keep the key, and give curl the option \
+                    --fail-early, which skips the URLs after a failure"
                 .to_owned();
         }
         Cause::Loop { .. } | Cause::LostVariable { .. } => return SCRIPT_FOR_LOOP.to_owned(),

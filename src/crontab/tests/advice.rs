@@ -490,6 +490,37 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         for d in a b; do if JOB $d; then echo ok; else echo no; fi; done => into a script
         if ! JOB; then mail ops; fi; rm -f a   => if job fails
         if [ -d a ]; then curl -O https://a/b; fi => give curl the option --fail
+        JOB; s=$?; (exit $s); echo done        => not of job
+        JOB; s=$?; (date; exit $s) || mail ops => not of job
+        JOB; s=$?; { date; exit $s; } | ts     => not of job
+        JOB; s=$?; [ $s = 0 ] || (mail ops; exit 1); date => not of job
+        JOB; s=$?; [ $s = 0 ] || false; date   => not of job
+        JOB; s=$?; (exit $s) || exit 1; date   =>
+        JOB; s=$?; (exit $s) && rm -f a        =>
+        JOB; s=$?; (exit $s); t=$?; date; exit $t =>
+        JOB; s=$?; (exit $s); curl u/$?; exit $s =>
+        for d in a b; do JOB $d || e=1; done; (exit $e); date => its own shell does not exit with that
+        JOB; s=$?; /opt/other; s=$?; exit $s   => not of job
+        JOB || e=1; e=0; /opt/b || e=1; exit $e => if job fails
+        for d in a b; do e=0; JOB $d || e=1; done; exit $e => only in the loop's last round
+        for d in a b; do e=0; JOB $d || e=1; n=$((n+e)); done; exit $n =>
+        JOB; s=$?; t=$s; /opt/other; s=$?; exit $((s + t)) =>
+        JOB; s=$?; [ $s = 24 ] && s=0; exit $s =>
+        JOB; s=$?; if [ $s = 24 ]; then date; s=0; fi; exit $s =>
+        JOB; s=$?; /opt/other || s=$?; exit $s =>
+        JOB; [ $? = 0 ] || e=1; date; exit $e  =>
+        if [ -d a ]; then JOB || e=1; else date; e=0; fi; exit $e =>
+        for d in a b; do if ! JOB $d; then echo no; fi; done; rm -f a || true => if job fails
+        if ! JOB; then mail ops || true; fi    => if job fails
+        for d in a b; do if ! JOB $d; then echo no; fi; done || true =>
+        if ! JOB; then mail ops; fi; rm -f a; true =>
+        curl https://a/x https://a/y           => and --fail-early too if it has several URLs
+        curl -f https://a/x https://a/y        => that of its last URL
+        curl -fO 'https://a/{x,y}.csv'         => that of its last URL
+        curl -f 'https://a/run?page=[1-9]'     => that of its last URL
+        curl -fg 'https://a/run?page=[1-9]'    =>
+        curl -f --fail-early https://a https://b =>
+        curl -fx http://proxy --referer https://b https://a/x =>
         curl -fsS https://a/cron.php           =>
         curl --fail-with-body https://a        =>
         curl -K /etc/request                   =>

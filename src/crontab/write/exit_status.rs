@@ -9,6 +9,7 @@ mod context;
 mod exit;
 mod hook;
 mod http_error;
+mod kept_status;
 mod later;
 mod loop_list;
 mod main_program;
@@ -22,7 +23,7 @@ mod variables;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
 use self::context::Context;
-use self::http_error::hides_http_error;
+use self::http_error::hidden_http_error;
 use self::script::Script;
 use crate::crontab::host::{CronHost, need_of_shell};
 use crate::crontab::judge::doubts::is_dispatcher;
@@ -65,7 +66,7 @@ pub(in crate::crontab) fn wrong_status(
     // These have no entry to write instead, so they wait until the rest has its new one.
     if context.cause.is_none() {
         let list = (context.program_behind_list.take()).map(|job| Cause::ListOfLoop { job });
-        let request = || hides_http_error(locked.command).then_some(Cause::HttpError);
+        let request = || hidden_http_error(locked.command);
         (context.cause, context.obstacle) = (list.or_else(request), Some(Obstacle::UnclearIntent));
     }
     let cause = context.cause?;

@@ -15,6 +15,8 @@ pub(in crate::crontab) enum Cause {
     ListOfLoop { job: String },
     /// Without `--fail`, curl succeeds if the server answers at all.
     HttpError,
+    /// Without `--fail-early`, curl has the status of its last URL.
+    SeveralUrls,
     /// The shell does not wait for the job.
     Background { job: String },
     /// The same, because dash reads `&>` as `&` and `>`.

@@ -36,11 +36,21 @@ pub(super) fn report_within(script: &[ShellToken]) -> Option<&[ShellToken]> {
             Some(command).filter(|_| !steps(before).iter().any(may_be_job))?
         };
         let is_kept = StatusVariables::assigned_in(report).decide_status_of(&[command]);
-        let is_declared = steps(command).last().is_some_and(|last| {
-            last.is_one_of("true :") || (is_exit(last) && last.arguments().eq(["0"]))
-        });
-        (reports_on_job(report) && !is_kept && !is_declared).then_some(report)
+        (reports_on_job(report) && !is_kept && !ends_in_declared_success(command)).then_some(report)
     })
+}
+
+/// As in `…; true`, `…; exit 0` and `…; done || true`. The end of `…; rm FILE || true` is only about `rm`.
+fn ends_in_declared_success(script: &[ShellToken]) -> bool {
+    let commands = Vec::from_iter(script.split_inclusive(ShellToken::is_control));
+    let Some(last) = commands.iter().rposition(|it| !steps(it).is_empty()) else {
+        return false;
+    };
+    let succeeds = steps(commands[last]).pop().is_some_and(|step| {
+        step.is_one_of("true :") || (is_exit(&step) && step.arguments().eq(["0"]))
+    });
+    let before = commands[..last].last().copied().unwrap_or_default();
+    succeeds && !steps(before).iter().any(|step| step.operator_after == "||")
 }
 
 /// Returns the beginning of `if ! JOB; then …` with its first branch, unless that skips the rest of a round.

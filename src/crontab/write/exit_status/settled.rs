@@ -5,7 +5,6 @@ use std::ops::Range;
 use super::exit::is_exit;
 use super::main_program::{is_work, position_of_reported_job, reads_status};
 use super::variables::StatusVariables;
-use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{split_reserved, steps};
@@ -28,13 +27,6 @@ pub(super) fn sections(list: &[AndOr<'_>]) -> Vec<Range<usize>> {
     }
     sections.push(start..list.len());
     sections
-}
-
-/// Returns whether a command assigns or tests that status, and does not just show it.
-fn keeps_status(command: &AndOr<'_>) -> bool {
-    let is_kept = |word: &ShellToken| word.is_assignment() && word.text.contains("$?");
-    reads_status(command)
-        && (command.tokens.iter().any(is_kept) || steps(command.tokens).iter().any(is_test))
 }
 
 /// Returns whether a command may end the shell that runs it.
@@ -76,32 +68,22 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
     exits_on_failure(job)
         || later.first().is_some_and(is_only_exit)
         || later.last().is_some_and(exits_with_number)
-        || status_variables(job, later)
-            .decide_status_of(&Vec::from_iter(later.iter().map(|it| it.tokens)))
+        || keeps_status(job, later)
 }
 
-/// Returns the variables in which a list keeps the status of its job.
-fn status_variables(job: &AndOr<'_>, later: &[AndOr<'_>]) -> StatusVariables {
-    let mut keepers = Vec::from_iter(later.first());
-    // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
-    if job.role() < Role::Job {
-        let may_be_job = |command: &AndOr<'_>| is_work(command) || command.role() == job.role();
-        let after_work = later.windows(2).filter(|pair| may_be_job(&pair[0]));
-        keepers.extend(after_work.map(|pair| &pair[1]));
-    }
-    keepers.retain(|command| keeps_status(command));
-    let tokens = keepers.iter().flat_map(|command| command.tokens);
+/// Returns whether the `later` commands get their status from that of the job.
+fn keeps_status(job: &AndOr<'_>, later: &[AndOr<'_>]) -> bool {
+    let commands = Vec::from_iter(later.iter().map(|it| it.tokens));
     // A loop keeps the status of its rounds within itself.
     let within_job = job.tokens.iter().filter(|word| word.text.contains("$?"));
-    let mut variables =
-        StatusVariables::assigned_in(tokens.chain(within_job).chain(handlers_of(job)));
-    if keepers
-        .iter()
-        .any(|it| steps(it.tokens).iter().any(is_test))
-    {
-        variables.add_last_status();
-    }
-    variables
+    let variables = StatusVariables::assigned_in(within_job.chain(handlers_of(job)));
+    // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
+    let may_be_job =
+        |it: &AndOr<'_>| job.role() < Role::Job && (is_work(it) || it.role() == job.role());
+    let other_job = (later.windows(2)).position(|it| may_be_job(&it[0]) && reads_status(&it[1]));
+    let last_status = StatusVariables::default().with_last_status();
+    variables.with_last_status().decide_status_of(&commands)
+        || other_job.is_some_and(|at| last_status.decide_status_of(&commands[at + 1..]))
 }
 
 /// Returns all that follows the first `||`, even within a group or a loop.

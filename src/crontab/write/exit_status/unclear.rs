@@ -57,7 +57,7 @@ pub(super) fn may_do_work(pipelines: &[Pipeline<'_>]) -> bool {
     })
 }
 
-fn is_url(word: &str) -> bool {
+pub(super) fn is_url(word: &str) -> bool {
     word.starts_with("http://") || word.starts_with("https://")
 }
 

@@ -1,66 +1,168 @@
-//! Whether a status that a script keeps in a variable becomes the status of its shell.
+//! Follows a job's status through the variables of a script.
 
-use super::exit::{decides_status, is_exit};
+use std::collections::BTreeSet;
+
+use super::exit::is_exit;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::steps::{ShellStep, is_among, split_reserved, steps};
 
 /// The variables whose values show whether the job has failed.
-pub(super) struct StatusVariables(Vec<String>);
+#[derive(Clone, Default)]
+pub(super) struct StatusVariables {
+    names: BTreeSet<String>,
+    /// Whether `$?` is one of them.
+    has_last_status: bool,
+}
+
+/// A step after the job, and what it has to do with the job's status.
+pub(super) struct TracedStep {
+    pub step: ShellStep,
+    pub uses_status: bool,
+    /// Whether it has a shell of its own, so that an `exit` does not end the script.
+    pub is_in_subshell: bool,
+    /// Whether it follows `&&`, by itself or in a group.
+    pub needs_success: bool,
+}
+
+impl TracedStep {
+    /// Returns whether its own status follows from the job's, as that of `[ $s = 0 ]` and `(exit $s)`.
+    pub(super) fn tests_status(&self) -> bool {
+        self.uses_status && (is_test(&self.step) || is_exit(&self.step))
+    }
+
+    pub(super) fn may_fail_on_purpose(&self) -> bool {
+        self.step.is_one_of("exit false") && !self.step.arguments().eq(["0"])
+    }
+}
 
 impl StatusVariables {
     /// Returns those that these commands assign, as in `|| failed=1` and `s=$?`.
     pub(super) fn assigned_in<'t>(commands: impl IntoIterator<Item = &'t ShellToken>) -> Self {
         let names = commands.into_iter().filter_map(assigned_name);
-        Self(Vec::from_iter(names.map(str::to_owned)))
-    }
-
-    /// Adds `$?`, for a script that tests the job's status without assigning it.
-    pub(super) fn add_last_status(&mut self) {
-        self.0.push("?".to_owned());
-    }
-
-    /// Returns whether the `later` commands exit with one of them, or with the result of a test of one.
-    pub(super) fn decide_status_of(&self, later: &[&[ShellToken]]) -> bool {
-        let mut with_copies = Self(self.0.clone());
-        for word in later.iter().copied().flatten() {
-            // As in `sum=$((sum + s))`.
-            let copy = assigned_name(word).filter(|_| with_copies.are_used_in(word));
-            with_copies.0.extend(copy.map(str::to_owned));
+        Self {
+            names: BTreeSet::from_iter(names.map(str::to_owned)),
+            has_last_status: false,
         }
-        with_copies.decide(&Vec::from_iter(later.iter().flat_map(|it| steps(it))))
     }
 
-    fn decide(&self, steps: &[ShellStep]) -> bool {
-        let exits_with_one = |step: &ShellStep| is_exit(step) && self.are_used_by(step);
-        let first_test = steps.iter().position(|step| self.are_tested_by(step));
-        steps.iter().any(exits_with_one)
-            || first_test.is_some_and(|at| self.is_decided_by_test(&steps[at..]))
+    /// Adds `$?`, for the command right after the job.
+    pub(super) fn with_last_status(mut self) -> Self {
+        self.has_last_status = true;
+        self
     }
 
-    /// Returns whether steps that begin with a test of one of them fail because of that test. The `exit`
-    /// in `cd DIR || exit 1` has another cause.
-    fn is_decided_by_test(&self, steps: &[ShellStep]) -> bool {
-        let fails_because_of_test = |pair: &[ShellStep]| {
-            let (before, step) = (&pair[0], &pair[1]);
-            let may_fail = step.is_one_of("exit false") && !step.arguments().eq(["0"]);
-            may_fail && (before.operator_after != "||" || self.are_tested_by(before))
-        };
-        let mut last_decisions = steps.iter().rev().take_while(|step| decides_status(step));
-        let ends_in_test = last_decisions.any(|step| self.are_used_by(step));
-        ends_in_test || steps.windows(2).any(fails_because_of_test)
+    /// Returns the steps of the `later` commands. On the way, a variable gains the status if that is copied
+    /// into it, and loses it if it is certainly overwritten.
+    pub(super) fn trace(mut self, later: &[&[ShellToken]]) -> Vec<TracedStep> {
+        let (mut traced, mut follows_test) = (Vec::new(), false);
+        for commands in later {
+            // Only the whole shows which operator follows a group.
+            let mut all_steps = steps(commands).into_iter();
+            let mut nesting = Nesting::default();
+            for command in commands.split_inclusive(ShellToken::is_control) {
+                nesting.enter(command);
+                let first_step = traced.len();
+                for step in all_steps.by_ref().take(steps(command).len()) {
+                    traced.push(TracedStep {
+                        uses_status: step.words.iter().any(|word| self.are_used_in(word)),
+                        is_in_subshell: nesting.is_in_subshell(&step),
+                        needs_success: nesting.needs_success,
+                        step,
+                    });
+                }
+                follows_test |= traced[first_step..].iter().any(TracedStep::tests_status);
+                let has_assigned = self.assign(command, nesting.is_certain(), follows_test);
+                if let Some(last) = traced[first_step..].last() {
+                    self.has_last_status =
+                        last.tests_status() || (follows_test && last.may_fail_on_purpose());
+                } else if has_assigned {
+                    self.has_last_status = false;
+                }
+                nesting.leave(command);
+            }
+        }
+        traced
     }
 
-    fn are_tested_by(&self, step: &ShellStep) -> bool {
-        is_test(step) && self.are_used_by(step)
-    }
-
-    fn are_used_by(&self, step: &ShellStep) -> bool {
-        step.words.iter().any(|word| self.are_used_in(word))
+    /// Follows the assignments of a command, and returns whether it has any.
+    fn assign(&mut self, command: &[ShellToken], is_certain: bool, follows_test: bool) -> bool {
+        let has_program = !steps(command).is_empty();
+        let mut has_assigned = false;
+        for word in command {
+            let Some(name) = assigned_name(word) else {
+                continue;
+            };
+            has_assigned = true;
+            // As in `sum=$((sum + s))` and `[ $s = 0 ] || failed=1`.
+            if self.are_used_in(word) || (follows_test && !is_certain) {
+                self.names.insert(name.to_owned());
+            } else if is_certain && !has_program {
+                self.names.remove(name);
+            }
+        }
+        has_assigned
     }
 
     fn are_used_in(&self, word: &ShellToken) -> bool {
-        self.0.iter().any(|name| uses_variable(word, name))
+        (self.has_last_status && uses_variable(word, "?"))
+            || self.names.iter().any(|name| uses_variable(word, name))
+    }
+}
+
+/// The constructs that have begun after the job, and are still open at a command.
+#[derive(Default)]
+struct Nesting {
+    /// Branches, loops and braces.
+    blocks: usize,
+    parentheses: usize,
+    follows_and_or: bool,
+    /// Whether the outermost of them follows `&&`.
+    needs_success: bool,
+}
+
+impl Nesting {
+    fn enter(&mut self, command: &[ShellToken]) {
+        for word in split_reserved(command).0 {
+            if is_among("case do if {", &word.text) {
+                self.blocks += 1;
+            } else if is_among("done esac fi }", &word.text) {
+                self.blocks = self.blocks.saturating_sub(1);
+            } else if is_among("elif else", &word.text) {
+                // The job itself may stand in an earlier branch.
+                self.blocks = self.blocks.max(1);
+            }
+        }
+    }
+
+    fn leave(&mut self, command: &[ShellToken]) {
+        let Some(operator) = command.last() else {
+            return;
+        };
+        self.follows_and_or = operator.is(&["&&", "||"]);
+        if self.is_outermost() && operator.is(&[";", "&", "&&", "||"]) {
+            self.needs_success = operator.is(&["&&"]);
+        }
+        if operator.is(&["("]) {
+            self.parentheses += 1;
+        } else if operator.is(&[")"]) {
+            self.parentheses = self.parentheses.saturating_sub(1);
+        } else if operator.is(&[";;"]) {
+            self.blocks = self.blocks.max(1);
+        }
+    }
+
+    fn is_outermost(&self) -> bool {
+        self.blocks == 0 && self.parentheses == 0
+    }
+
+    /// Returns whether the command runs whatever has happened before it, and in the script's own shell.
+    fn is_certain(&self) -> bool {
+        self.is_outermost() && !self.follows_and_or
+    }
+
+    fn is_in_subshell(&self, step: &ShellStep) -> bool {
+        self.parentheses > 0 || (self.blocks > 0 && step.operator_after == "|")
     }
 }
 

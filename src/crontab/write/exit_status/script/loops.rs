@@ -47,10 +47,16 @@ impl Script<'_, '_> {
         } else if notes_failure(round) && !round.iter().any(exits) {
             // As in `…; done; exit $failed` and `…; done; [ -z "$failed" ]`.
             let variables = StatusVariables::assigned_in(round.iter().flat_map(|it| it.tokens));
+            let preparation = body[..main].iter().map(|it| it.tokens);
+            let next_round = Vec::from_iter(preparation.chain([&later[..]]));
             if !variables.decide_status_of(&[&later]) {
                 // The loop itself always succeeds, so advice to keep its status would hide the failure for good.
                 self.context.cause = None;
                 self.found(Cause::LostVariable { job: name });
+                self.give_up(Obstacle::TooIntricate);
+            } else if !variables.decide_status_of(&next_round) {
+                // As in `do failed=0; JOB || failed=1; done`.
+                self.found(Cause::Loop { job: name });
                 self.give_up(Obstacle::TooIntricate);
             }
             self.without_entry(|script| script.work(&job.parts(), Position::Within));
