@@ -12,6 +12,7 @@ const DEPTH_MAX: usize = 8;
 
 const COMPOUND_BEGINNINGS: &str = "case for if until while";
 const COMPOUND_ENDS: &str = "done esac fi";
+const BEFORE_CONDITION: &str = "elif if until while";
 const BEFORE_BODY: &str = "do else then";
 const AFTER_BODY: &str = "done elif else esac fi";
 /// The reserved words that a command follows.
@@ -51,8 +52,31 @@ pub(in crate::crontab) enum CommandKind<'t> {
     Braces(Vec<AndOr<'t>>),
     /// `( LIST )`
     Subshell(Vec<AndOr<'t>>),
-    /// `if`, `case` or a loop, with the lists in its branches or its body.
-    Compound(Vec<Vec<AndOr<'t>>>),
+    /// `if`, `case` or a loop, which has only one branch.
+    Compound(Vec<Branch<'t>>),
+}
+
+/// A list that is missing or has an unknown syntax is empty.
+#[derive(Debug)]
+pub(in crate::crontab) struct Branch<'t> {
+    /// What precedes the body, such as `elif CONDITION; then`, `else` or `PATTERN)`.
+    pub header: &'t [ShellToken],
+    pub condition: Vec<AndOr<'t>>,
+    pub body: Vec<AndOr<'t>>,
+}
+
+impl<'t> Branch<'t> {
+    fn parse(header: &'t [ShellToken], body: &'t [ShellToken], depth: usize) -> Self {
+        let condition = match header {
+            [first, condition @ .., _] if is_reserved(first, BEFORE_CONDITION) => condition,
+            _ => &[],
+        };
+        Self {
+            header,
+            condition: parse_at(condition, depth).unwrap_or_default(),
+            body: parse_at(body, depth).unwrap_or_default(),
+        }
+    }
 }
 
 /// Returns where some tokens stand in their text. There must be at least one.
@@ -144,8 +168,7 @@ impl<'t> Parser<'t> {
             self.take_if(|token| is_reserved(token, "}"))?;
             CommandKind::Braces(list)
         } else if is_reserved(self.peek()?, COMPOUND_BEGINNINGS) {
-            let bodies = self.bodies_of_compound()?.into_iter();
-            CommandKind::Compound(bodies.filter_map(|it| parse_at(it, depth + 1)).collect())
+            CommandKind::Compound(self.branches(depth + 1)?)
         } else {
             CommandKind::Simple
         };
@@ -155,18 +178,23 @@ impl<'t> Parser<'t> {
         (!tokens.is_empty()).then_some(Command { tokens, kind })
     }
 
-    /// Goes on to the word that ends the compound command which begins here. Returns its branches, or its body.
-    fn bodies_of_compound(&mut self) -> Option<Vec<&'t [ShellToken]>> {
+    /// Goes on to the word that ends the compound command which begins here. Returns its branches.
+    fn branches(&mut self, depth: usize) -> Option<Vec<Branch<'t>>> {
         let is_case = is_reserved(self.peek()?, "case");
-        let (mut open, mut bodies, mut start_of_body) = (0, Vec::new(), None);
+        let (mut open, mut branches) = (0, Vec::new());
+        let (mut start_of_header, mut start_of_body) = (self.at, None);
         // A word is reserved only where a command may begin: `echo done` ends no loop.
         let mut expects_command = true;
         loop {
             let token = self.take_if(|_| true)?;
             let is_one_of = |words| expects_command && is_reserved(token, words);
-            if open == 1 && (is_one_of(AFTER_BODY) || token.is(&[";;"])) {
-                let start = start_of_body.take();
-                bodies.extend(start.map(|start| &self.tokens[start..self.at - 1]));
+            if open == 1
+                && (is_one_of(AFTER_BODY) || token.is(&[";;"]))
+                && let Some(start) = start_of_body.take()
+            {
+                let (header, end) = (&self.tokens[start_of_header..start], self.at - 1);
+                branches.push(Branch::parse(header, &self.tokens[start..end], depth));
+                start_of_header = end;
             }
             if open == 1 && (is_one_of(BEFORE_BODY) || (is_case && token.is(&[")"]))) {
                 start_of_body.get_or_insert(self.at);
@@ -177,7 +205,7 @@ impl<'t> Parser<'t> {
                 open -= 1;
             }
             if open == 0 {
-                return Some(bodies);
+                return Some(branches);
             }
             expects_command =
                 token.is_control() || (expects_command && is_reserved(token, BEFORE_COMMAND));

@@ -240,12 +240,14 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         (/opt/check && JOB) || echo standby    => is the job, keep
         flock /l -c 'a && JOB' || echo standby => is the job, keep
         git diff --quiet || git commit -am x   => is the job, keep
-        /opt/check; [ $? = 0 ] && JOB          => is the job, keep
+        /opt/check; [ $? = 0 ] && JOB          =>
+        /opt/check; [ $? = 1 ] && JOB; date    => is the job, keep
+        JOB; [ $? = 0 ] && curl https://a      => status of curl too
         /opt/check; if [ $? = 1 ]; then a; fi  => is the job, keep
         /opt/healthy || service app restart    => is the job, keep
         /opt/healthy || { echo down; reboot; } => is the job, keep
         JOB && curl https://a/x.php || echo no => if job fails, dblock sees
-        JOB; [ $? = 0 ] && curl https://a/x.php => is the job, keep
+        JOB; [ $? = 0 ] && curl https://a/x.php => for a mere ping
         /opt/check && curl https://a/cron.php  => for a mere ping
         rm -f old; rsync a b                   => is the job, keep
         logger start; curl https://a/cron.php  => is the job, keep
@@ -514,6 +516,44 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         if ! JOB; then mail ops || true; fi    => if job fails
         for d in a b; do if ! JOB $d; then echo no; fi; done || true =>
         if ! JOB; then mail ops; fi; rm -f a; true =>
+        if ! JOB; then mail ops; fi; (cd /tmp && rm -f a) || true => if job fails
+        if JOB; then echo ok; else true; fi; date =>
+        e=0; JOB; if [ $? != 0 ]; then mail ops; fi; /opt/b || e=1; exit $e => not of job
+        JOB; s=$?; [ $s != 0 ] && mail ops; /opt/b; s=$?; exit $s => not of job
+        JOB; s=$?; { /opt/b; s=$?; } >>log; exit $s => not of job
+        JOB; if [ $? != 0 ]; then mail ops; exit $?; fi => not of job
+        JOB; [ $? != 0 ] && mail ops; exit $?  => not of job
+        JOB || (mail ops; e=1); exit ${e:-0}   => if job fails
+        JOB; if [ $? != 0 ]; then mail ops; false; else logger ok; fi =>
+        JOB; s=$?; case $s in 1|2) false;; *) true;; esac =>
+        JOB; s=$?; ([ $s = 0 ] || exit $s; rm -f a) >>log =>
+        JOB; s=$?; [ $s -eq 0 -o $s -eq 24 ]   =>
+        JOB; s=$?; [ -f stop ] && exit 1; exit $s =>
+        bash -c 'JOB; s=$?; if [[ $s -ne 0 && $s -ne 24 ]]; then exit 1; fi' =>
+        /opt/check; [ $? = 3 ] && exit 0; JOB  =>
+        /opt/pre; [ $? != 0 ] && exit 1; JOB | gzip => status of gzip, not of job
+        JOB; if [ $? = 0 ]; then exit 0; else mail ops; fi => not of job
+        e=0; JOB || e=1; [ $e != 0 ] && exit 2; [ -d $x ] || exit 1 =>
+        ok=1; JOB || ok=0; [ $ok = 1 ]         =>
+        for d in a b; do if ! JOB $d; then e=1; fi; done; mail ops; exit $e =>
+        if ! /opt/check; then exit 1; fi; JOB; date => not of job
+        ok=true; JOB || ok=false; date; $ok    =>
+        for d in a b; do JOB $d || bad=$d; done; [ -z "$bad" ] =>
+        for d in a b; do JOB $d || n=$(expr $n + 1); done; exit $n =>
+        for i in 1 2; do s=0; JOB || s=$?; [ $s = 0 ] && break; sleep 9; done; exit $s =>
+        for i in 1 2; do JOB; s=$?; [ $s = 0 ] && break; sleep 9; done; exit $s =>
+        for d in a b; do JOB $d; s=$?; [ $s = 0 ] || break; done; exit $s =>
+        s=1; while [ $s != 0 ] && [ $n -lt 3 ]; do JOB; s=$?; n=$((n+1)); done; exit $s =>
+        while read d; do JOB $d; s=$?; done <list; exit $s => into a script
+        for d in a b; do e=0; if ! JOB $d; then e=1; fi; done; exit $e => if job fails
+        curl -f $BASE/x $BASE/y                => that of its last URL
+        curl -fm5 a:80/x a:80/y                => that of its last URL
+        curl -f -T '{x,y}' https://a/up/       => that of its last URL
+        curl -f --fail-early https://a/x --next https://a/y => give curl the option --fail
+        curl -w '\%{time_total}' https://a/x    => give curl the option --fail
+        curl -fZ https://a/x https://a/y       =>
+        curl -f "https://a/x?id=${IDS:-1,2}"   =>
+        curl -fH 'Accept: a/b' --header 'Accept: c/d' $MORE https://a/x =>
         curl https://a/x https://a/y           => and --fail-early too if it has several URLs
         curl -f https://a/x https://a/y        => that of its last URL
         curl -fO 'https://a/{x,y}.csv'         => that of its last URL

@@ -6,10 +6,11 @@
 mod cause;
 mod conditions;
 mod context;
+mod curl;
+mod dry_run;
 mod exit;
 mod hook;
 mod http_error;
-mod kept_status;
 mod later;
 mod loop_list;
 mod main_program;

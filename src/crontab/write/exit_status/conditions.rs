@@ -1,11 +1,12 @@
 //! Finds a job that is the condition of `if` or of a loop. Its failure then only chooses a branch.
 
-use super::exit::is_exit;
-use super::variables::StatusVariables;
+use super::dry_run::{Rounds, failure_counts};
+use super::settled::ignores_failure_at;
 use crate::crontab::judge::doubts::is_test;
 use crate::crontab::judge::roles::{Role, reports, role_of_step};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
+use crate::crontab::read::syntax::AndOr;
 
 /// Returns whether a command is an `if`, or a loop that may give up, whose condition is the job. Nothing but
 /// messages and pauses depend on that.
@@ -25,32 +26,33 @@ pub(super) fn reports_on_job(command: &[ShellToken]) -> bool {
 }
 
 /// Returns such an `if` from anywhere in a script, unless a variable keeps the failure.
-pub(super) fn report_within(script: &[ShellToken]) -> Option<&[ShellToken]> {
-    let starts = (0..script.len()).filter(|at| script[*at].text == "if");
-    starts.into_iter().find_map(|start| {
-        let (before, command) = script.split_at(start);
-        let report = if command.get(1)?.text == "!" {
-            branch_for_failure(command)?
-        } else {
-            // Beside other work, the condition may be a check.
-            Some(command).filter(|_| !steps(before).iter().any(may_be_job))?
-        };
-        let is_kept = StatusVariables::assigned_in(report).decide_status_of(&[command]);
-        (reports_on_job(report) && !is_kept && !ends_in_declared_success(command)).then_some(report)
+pub(super) fn report_within<'t>(
+    script: &'t [ShellToken],
+    list: &[AndOr<'_>],
+) -> Option<&'t [ShellToken]> {
+    reports_in(script).find(|report| {
+        !ignores_failure_at(list, report[0].span.start)
+            && !failure_counts(list, &report[1..], Rounds::First)
     })
 }
 
-/// As in `…; true`, `…; exit 0` and `…; done || true`. The end of `…; rm FILE || true` is only about `rm`.
-fn ends_in_declared_success(script: &[ShellToken]) -> bool {
-    let commands = Vec::from_iter(script.split_inclusive(ShellToken::is_control));
-    let Some(last) = commands.iter().rposition(|it| !steps(it).is_empty()) else {
-        return false;
-    };
-    let succeeds = steps(commands[last]).pop().is_some_and(|step| {
-        step.is_one_of("true :") || (is_exit(&step) && step.arguments().eq(["0"]))
+/// Returns whether a command has such an `if`, and a variable takes the failure to the end of the `script`.
+pub(super) fn keeps_failure_of_condition(command: &AndOr<'_>, script: &[AndOr<'_>]) -> bool {
+    reports_in(command.tokens).any(|report| failure_counts(script, &report[1..], Rounds::All))
+}
+
+fn reports_in(script: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
+    let starts = (0..script.len()).filter(|at| script[*at].text == "if");
+    let conditions = starts.filter_map(|start| {
+        let (before, command) = script.split_at(start);
+        if command.get(1)?.text == "!" {
+            branch_for_failure(command)
+        } else {
+            // Beside other work, the condition may be a check.
+            Some(command).filter(|_| !steps(before).iter().any(may_be_job))
+        }
     });
-    let before = commands[..last].last().copied().unwrap_or_default();
-    succeeds && !steps(before).iter().any(|step| step.operator_after == "||")
+    conditions.filter(|command| reports_on_job(command))
 }
 
 /// Returns the beginning of `if ! JOB; then …` with its first branch, unless that skips the rest of a round.

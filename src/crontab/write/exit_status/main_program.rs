@@ -3,7 +3,7 @@
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
 use crate::crontab::read::shell::TokenKind;
 use crate::crontab::read::steps::steps;
-use crate::crontab::read::syntax::AndOr;
+use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
 
 pub(super) fn is_work(command: &AndOr<'_>) -> bool {
     command.role() > Role::Ping && !steps(command.tokens).iter().all(reports)
@@ -18,6 +18,22 @@ pub(super) fn position_of_work(list: &[AndOr<'_>]) -> Option<usize> {
 pub(super) fn position_of_reported_job(list: &[AndOr<'_>]) -> Option<usize> {
     let report = list.iter().position(reads_status).unwrap_or(list.len());
     position_of_job(&list[..report]).or_else(|| position_of_job(list))
+}
+
+/// Returns the innermost pipeline with the main program of a command, as long as the same shell runs it.
+pub(super) fn main_pipeline<'a, 't>(job: &'a AndOr<'t>) -> Option<&'a Pipeline<'t>> {
+    // Of equal ones, `max_by_key` takes the last.
+    let work = job.parts().work.iter().rev().max_by_key(|it| it.role())?;
+    let within = |list: &'a [AndOr<'t>]| main_pipeline(&list[position_of_work(list)?]);
+    let inner = match &work.commands[..] {
+        [only] => match &only.kind {
+            CommandKind::Braces(list) => within(list),
+            CommandKind::Compound(branches) => branches.iter().find_map(|it| within(&it.body)),
+            CommandKind::Simple | CommandKind::Subshell(_) => None,
+        },
+        _ => None,
+    };
+    inner.or(Some(work))
 }
 
 /// Returns whether a command reads the status of the one before it, and not of a part of its own.

@@ -9,9 +9,10 @@ mod shell_calls;
 
 use super::cause::{Cause, Obstacle};
 use super::context::Context;
+use super::dry_run::{Rounds, failure_counts};
 use super::names::names_of_work;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind};
-use crate::crontab::read::syntax::span_of;
+use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 use crate::crontab::write::edits::Edits;
 use crate::masking::without_likely_passwords;
 
@@ -35,6 +36,8 @@ impl Position {
 
 pub(super) struct Script<'s, 'a> {
     text: &'s str,
+    /// All commands of the text.
+    commands: &'s [AndOr<'s>],
     context: &'s mut Context<'a>,
     depth: usize,
     edits: Edits,
@@ -63,6 +66,7 @@ impl<'s, 'a> Script<'s, 'a> {
                 .find(is_free)
                 .unwrap_or("job_status"),
             text,
+            commands: &[],
             context,
             depth,
             edits: Edits::default(),
@@ -86,6 +90,11 @@ impl<'s, 'a> Script<'s, 'a> {
             self.context.cause.take_if(|earlier| is_ping(earlier));
         }
         self.context.cause.get_or_insert(cause);
+    }
+
+    /// Returns whether the job's failure decides the status of its shell, by whatever way.
+    fn failure_counts(&self, job: Option<&Pipeline<'_>>, rounds: Rounds) -> bool {
+        job.is_some_and(|job| failure_counts(self.commands, job.tokens, rounds))
     }
 
     fn give_up(&mut self, obstacle: Obstacle) {

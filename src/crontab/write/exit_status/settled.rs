@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
+use super::dry_run::{Rounds, failure_counts};
 use super::exit::is_exit;
-use super::main_program::{is_work, position_of_reported_job, reads_status};
-use super::variables::StatusVariables;
+use super::main_program::{is_work, main_pipeline, position_of_reported_job, reads_status};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{split_reserved, steps};
-use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
+use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// Splits a list after each `exit` that settles the status of what precedes it, if more work follows. The one
 /// in `CHECK || exit 0; JOB` does. The one in `JOB; cd DIR || exit 1; JOB2` says nothing about JOB.
@@ -53,6 +53,28 @@ pub(super) fn ignores_all_failures(last: &AndOr<'_>) -> bool {
     matches!(&last.pipelines[..], [only] if only.is_only("true :")) || words == ["exit", "0"]
 }
 
+/// Returns whether a list declares that the failure of the command at an offset does not count: with `|| true`
+/// after something that encloses it, or with a `true` at the end.
+pub(super) fn ignores_failure_at(list: &[AndOr<'_>], offset: usize) -> bool {
+    let encloses = |tokens: &[ShellToken]| span_of(tokens).contains(&offset);
+    let Some(enclosing) = list.iter().find(|it| encloses(it.tokens)) else {
+        return false;
+    };
+    let mut commands = enclosing.pipelines.iter().flat_map(|it| &it.commands);
+    let ends_in_true = |list: &[AndOr<'_>]| list.last().is_some_and(ignores_all_failures);
+    let is_ignored_within = commands.any(|command| match &command.kind {
+        CommandKind::Braces(list) | CommandKind::Subshell(list) => ignores_failure_at(list, offset),
+        CommandKind::Compound(branches) if command.tokens[0].span.start == offset => {
+            branches.iter().any(|it| ends_in_true(&it.body))
+        }
+        CommandKind::Compound(branches) => {
+            (branches.iter()).any(|it| ignores_failure_at(&it.body, offset))
+        }
+        CommandKind::Simple => false,
+    });
+    is_ignored_within || enclosing.ignores_failure() || ends_in_true(list)
+}
+
 /// Returns whether a list that begins with the job decides by itself what becomes of the job's status.
 pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
     let [job, later @ ..] = list else {
@@ -66,24 +88,26 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
                 .is_some_and(|word| word.kind == TokenKind::Literal)
     };
     exits_on_failure(job)
-        || later.first().is_some_and(is_only_exit)
         || later.last().is_some_and(exits_with_number)
-        || keeps_status(job, later)
+        || (!later.is_empty() && keeps_status(list))
 }
 
-/// Returns whether the `later` commands get their status from that of the job.
-fn keeps_status(job: &AndOr<'_>, later: &[AndOr<'_>]) -> bool {
-    let commands = Vec::from_iter(later.iter().map(|it| it.tokens));
-    // A loop keeps the status of its rounds within itself.
-    let within_job = job.tokens.iter().filter(|word| word.text.contains("$?"));
-    let variables = StatusVariables::assigned_in(within_job.chain(handlers_of(job)));
+/// Returns whether a list that begins with the job fails if that does. What goes wrong within the job is
+/// judged elsewhere, so it may show its failure by its own status, or in a variable.
+fn keeps_status(list: &[AndOr<'_>]) -> bool {
+    let job = &list[0];
     // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
     let may_be_job =
         |it: &AndOr<'_>| job.role() < Role::Job && (is_work(it) || it.role() == job.role());
-    let other_job = (later.windows(2)).position(|it| may_be_job(&it[0]) && reads_status(&it[1]));
-    let last_status = StatusVariables::default().with_last_status();
-    variables.with_last_status().decide_status_of(&commands)
-        || other_job.is_some_and(|at| last_status.decide_status_of(&commands[at + 1..]))
+    let mut pairs = list[1..].windows(2);
+    let other_job = pairs.find(|pair| may_be_job(&pair[0]) && reads_status(&pair[1]));
+    let failures = [
+        (job.pipelines.last()).filter(|_| !has_assignment_for_failure(job)),
+        main_pipeline(job),
+        other_job.and_then(|pair| pair[0].pipelines.last()),
+    ];
+    (failures.into_iter().flatten())
+        .any(|failure| failure_counts(list, failure.tokens, Rounds::All))
 }
 
 /// Returns all that follows the first `||`, even within a group or a loop.
@@ -104,14 +128,14 @@ fn exits_on_failure(job: &AndOr<'_>) -> bool {
         [only] => Some(only),
         _ => None,
     });
-    let is_left = |list: &Vec<AndOr<'_>>| {
+    let is_left = |list: &[AndOr<'_>]| {
         let main = position_of_reported_job(list);
         list.iter().any(exits) && main.is_some_and(|main| sets_status_itself(&list[main..]))
     };
     parts.handlers.iter().any(pipeline_exits)
         || commands.any(|command| match &command.kind {
             CommandKind::Braces(list) => is_left(list),
-            CommandKind::Compound(bodies) => bodies.iter().any(is_left),
+            CommandKind::Compound(branches) => branches.iter().any(|it| is_left(&it.body)),
             CommandKind::Simple | CommandKind::Subshell(_) => false,
         })
 }

@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use super::super::cause::{Cause, Obstacle};
+use super::super::dry_run::Rounds;
 use super::super::exit::{TESTS, is_exit, is_exit_with_chosen_status};
 use super::super::hook;
 use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::unclear::{logs_ping, may_do_work, may_handle_check};
-use super::super::variables::StatusVariables;
+use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
 use crate::crontab::read::shell;
@@ -108,9 +109,9 @@ impl Script<'_, '_> {
         // As in `rsync … || [ $? = 24 ]`.
         let accepts_some_statuses = last.is_only(TESTS);
         // As in `{ JOB || failed=1; }; exit $failed`.
-        let variables =
-            StatusVariables::assigned_in(parts.handlers.iter().flat_map(|it| it.tokens));
-        let is_kept = variables.decide_status_of(&[&self.rest_of_shell(last.tokens)]);
+        let tokens = parts.handlers.iter().flat_map(|it| it.tokens);
+        let variables = Vec::from_iter(tokens.filter_map(assigned_name));
+        let is_kept = !variables.is_empty() && self.failure_counts(parts.work.last(), Rounds::All);
         if accepts_some_statuses
             || is_kept
             || handling.first().is_some_and(is_exit)
@@ -123,9 +124,10 @@ impl Script<'_, '_> {
         self.found(Cause::Handled { job, by });
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
         let has_more = !parts.handlers.iter().all(|it| it.runs_on_failure);
-        // In `{ JOB || failed=1; } | logger; exit $failed`, the variable is lost, but still sets the status.
+        // In `{ JOB || failed=1; } | logger; exit $failed`, the variable is lost, but may still set the status.
         let after_shell = shell::tokens(&self.text[self.end_of_shell..]).unwrap_or_default();
-        if has_more || variables.decide_status_of(&[&after_shell]) {
+        let is_used_later = |name: &&str| after_shell.iter().any(|it| uses_variable(it, name));
+        if has_more || variables.iter().any(is_used_later) {
             self.give_up(Obstacle::TooIntricate);
         }
         if may_handle_check(parts) || handling.iter().any(is_exit) {

@@ -1,7 +1,7 @@
 //! Commands that are separated by `;` or `&`. A list has the status of its last command.
 
 use super::super::cause::{Cause, Obstacle};
-use super::super::conditions::reports_on_job;
+use super::super::conditions::{keeps_failure_of_condition, reports_on_job};
 use super::super::later::{Fate, can_add_status, fate_of_status};
 use super::super::main_program::position_of_reported_job;
 use super::super::names::{first_program, name_of_last_status, name_of_work};
@@ -12,7 +12,7 @@ use super::super::unclear::{is_clearly_the_job, is_conditional, tests_before_pro
 use super::{Position, Script};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
-use crate::crontab::read::syntax::{AndOr, span_of};
+use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {
     /// Rewrites commands that are separated by `;` or `&`.
@@ -62,29 +62,35 @@ impl Script<'_, '_> {
             }
             return;
         }
-        let is_settled = sets_status_itself(&list[main..]);
+        // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.
+        let is_settled = sets_status_itself(&list[main..])
+            || (before.iter()).any(|it| keeps_failure_of_condition(it, self.commands));
         if is_settled && has_assignment_for_failure(job) {
             return self.work(&job.parts(), Position::Within);
         }
         self.and_or(job, before, Position::Within);
-        if !self.stops_at_failure_of(job) && !is_settled {
-            self.found(Cause::Replaced {
-                job: name_of_work(job),
-                by: name_of_last_status(&Vec::from_iter(
-                    list.iter().flat_map(|it| steps(it.tokens)),
-                )),
-            });
-            // An `exit` would come before the one that returns the job's status.
-            if list[main..].iter().any(exits)
-                || self.has_errexit
-                || job.parts().is_guarded()
-                || tests_before_program(later)
-                || !is_clearly_the_job(job, later)
-            {
-                self.give_up(Obstacle::UnclearIntent);
-            }
-            self.keep_status_until_end(job, later, position);
+        let name = name_of_work(job);
+        let cause = if !self.stops_at_failure_of(job) && !is_settled {
+            let steps = Vec::from_iter(list.iter().flat_map(|it| steps(it.tokens)));
+            let by = name_of_last_status(&steps);
+            Cause::Replaced { job: name, by }
+        } else if let Some(ping) = ping_after_test(last) {
+            let by = first_program(ping.tokens);
+            Cause::Ping { job: name, by }
+        } else {
+            return;
+        };
+        self.found(cause);
+        // An `exit` would come before the one that returns the job's status.
+        if list[main..].iter().any(exits)
+            || self.has_errexit
+            || job.parts().is_guarded()
+            || tests_before_program(later)
+            || !is_clearly_the_job(job, later)
+        {
+            self.give_up(Obstacle::UnclearIntent);
         }
+        self.keep_status_until_end(job, later, position);
     }
 
     /// `set -e` does not apply to a command that `&&` follows.
@@ -137,5 +143,13 @@ impl Script<'_, '_> {
         let span = span_of(job.tokens).end..ampersand.span.end;
         self.edits
             .replace(span, if precedes_brace { ";" } else { "" });
+    }
+}
+
+/// As in `JOB; [ $? = 0 ] && curl URL`, which means the same as `JOB && curl URL`.
+fn ping_after_test<'a, 't>(last: &'a AndOr<'t>) -> Option<&'a Pipeline<'t>> {
+    match &last.pipelines[..] {
+        [test, ping] if test.has_test() && ping.is_ping() && !ping.runs_on_failure => Some(ping),
+        _ => None,
     }
 }

@@ -2,15 +2,17 @@
 
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::has_only_requests;
+use super::super::dry_run::Rounds;
 use super::super::exit::decides_status;
 use super::super::loop_list::{ShellOptions, unchecked_program};
-use super::super::main_program::{position_of_reported_job, position_of_work, reads_status};
+use super::super::main_program::{
+    main_pipeline, position_of_reported_job, position_of_work, reads_status,
+};
 use super::super::names::{name_of, name_of_work};
 use super::super::settled::{
     exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
     sets_status_itself,
 };
-use super::super::variables::StatusVariables;
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports};
 use crate::crontab::read::shell::{self, ShellToken};
@@ -46,15 +48,12 @@ impl Script<'_, '_> {
             self.without_entry(|script| script.list(body, Position::Within));
         } else if notes_failure(round) && !round.iter().any(exits) {
             // As in `…; done; exit $failed` and `…; done; [ -z "$failed" ]`.
-            let variables = StatusVariables::assigned_in(round.iter().flat_map(|it| it.tokens));
-            let preparation = body[..main].iter().map(|it| it.tokens);
-            let next_round = Vec::from_iter(preparation.chain([&later[..]]));
-            if !variables.decide_status_of(&[&later]) {
+            if !self.failure_counts(main_pipeline(job), Rounds::All) {
                 // The loop itself always succeeds, so advice to keep its status would hide the failure for good.
                 self.context.cause = None;
                 self.found(Cause::LostVariable { job: name });
                 self.give_up(Obstacle::TooIntricate);
-            } else if !variables.decide_status_of(&next_round) {
+            } else if !self.failure_counts(main_pipeline(job), Rounds::First) {
                 // As in `do failed=0; JOB || failed=1; done`.
                 self.found(Cause::Loop { job: name });
                 self.give_up(Obstacle::TooIntricate);
@@ -62,6 +61,9 @@ impl Script<'_, '_> {
             self.without_entry(|script| script.work(&job.parts(), Position::Within));
         } else if self.settles_each_round(round) {
             self.without_entry(|script| script.list(body, Position::Within));
+        } else if self.failure_counts(main_pipeline(job), Rounds::First) {
+            // As in `JOB; s=$?; [ $s = 0 ] && break; done; exit $s`.
+            self.without_entry(|script| script.work(&job.parts(), Position::Within));
         } else if round.len() == 1 && self.can_keep_failed_round(job) {
             self.work(&job.parts(), Position::Within);
             self.found(Cause::Loop { job: name });

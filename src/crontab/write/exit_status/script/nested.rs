@@ -9,7 +9,7 @@ use super::loops::is_loop;
 use super::{Position, Script};
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::indirect_shell_call;
-use crate::crontab::read::syntax::{AndOr, Command, span_of};
+use crate::crontab::read::syntax::{Branch, Command, span_of};
 
 impl Script<'_, '_> {
     /// Looks for a wrong status in a job that another program starts. Nothing is known of the shell
@@ -41,16 +41,14 @@ impl Script<'_, '_> {
 
     /// Looks into `if`, `case` and loops. A status can get lost in too many ways there to rewrite any
     /// but the simplest loop.
-    pub(super) fn compound(&mut self, command: &Command<'_>, bodies: &[Vec<AndOr<'_>>]) {
+    pub(super) fn compound(&mut self, command: &Command<'_>, branches: &[Branch<'_>]) {
         if is_loop(command)
-            && let [body] = bodies
+            && let [only] = branches
         {
-            return self.walk_loop(command, body);
+            return self.walk_loop(command, &only.body);
         }
-        for body in bodies
-            .iter()
-            .filter(|body| position_of_work(body).is_some())
-        {
+        let bodies = branches.iter().map(|branch| &branch.body);
+        for body in bodies.filter(|body| position_of_work(body).is_some()) {
             self.without_entry(|script| script.list(body, Position::Within));
         }
     }
@@ -75,7 +73,7 @@ impl Script<'_, '_> {
         context.is_on_this_host = self.context.is_on_this_host;
         let mut script = Script::new(self.text, &mut context, self.depth);
         (script.has_pipefail, script.has_errexit) = (self.has_pipefail, self.has_errexit);
-        script.end_of_shell = self.end_of_shell;
+        (script.commands, script.end_of_shell) = (self.commands, self.end_of_shell);
         walk(&mut script);
         self.context.program_behind_list = self
             .context

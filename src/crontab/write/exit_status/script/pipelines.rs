@@ -60,7 +60,7 @@ impl Script<'_, '_> {
                         self.indirect_job(command.tokens);
                     }
                 }
-                CommandKind::Compound(bodies) => self.compound(command, bodies),
+                CommandKind::Compound(branches) => self.compound(command, branches),
             }
         }
         self.end_of_shell = outer_end;

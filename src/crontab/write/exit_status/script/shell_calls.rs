@@ -77,6 +77,7 @@ impl<'s, 'a> Script<'s, 'a> {
             settings.any(|step| step.is_one_of("set") && step.arguments().any(fits))
         };
         let mut inner = Script::new(text, self.context, self.depth + 1);
+        inner.commands = &list;
         inner.shell = call.program.file_name().to_owned();
         inner.has_pipefail = call.has_option("pipefail") || sets(|word| word == "pipefail");
         inner.has_errexit = call.has_flag('e')
@@ -86,7 +87,7 @@ impl<'s, 'a> Script<'s, 'a> {
             inner.redirections_of_bash(&tokens);
         }
         let ends_in_report = list.last().is_some_and(|last| reports_on_job(last.tokens));
-        if !ends_in_report && let Some(report) = report_within(&tokens) {
+        if !ends_in_report && let Some(report) = report_within(&tokens, &list) {
             // An `exit` in its place would skip what follows, or the further rounds of a loop.
             inner.job_in_condition(report, Obstacle::TooIntricate);
         }
