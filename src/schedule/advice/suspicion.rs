@@ -81,8 +81,13 @@ impl Observer<'_> {
             Some(texts) => Commands::Texts(texts),
             None => return,
         };
+        let harmless = match commands {
+            Commands::Ids(_) => LONGEST_DEPLOYMENT,
+            // A date stays the same for a whole day, also on a host whose clock is days off.
+            Commands::Texts(_) => DAY,
+        };
         let first_seen = variants.add(commands, due_time).into_iter();
-        let lasting = first_seen.filter(|first| due_time.since(*first) >= LONGEST_DEPLOYMENT);
+        let lasting = first_seen.filter(|first| due_time.since(*first) >= harmless);
         let count = lasting.count();
         // Commands with different ids are the clearer evidence, for as long as they come.
         let has_clearer = variants.has_different_ids()

@@ -58,8 +58,9 @@ pub(super) fn due_times(scenario: &Scenario, number: usize) -> Vec<DueTime> {
     dues
 }
 
-/// Returns the true time at which a host's cron starts a job, unless its clock has jumped over that.
-pub(super) fn start_time(scenario: &Scenario, host: usize, due: i64) -> Option<i64> {
+/// Returns the true time at which a host's cron starts a job, unless its clock has jumped over that. Nor
+/// does a wrong clock make cron use times that the entry does not have yet, or no longer has.
+pub(super) fn start_time(scenario: &Scenario, host: usize, job: usize, due: i64) -> Option<i64> {
     let mut random = fastrand::Rng::with_seed(scenario.seed ^ (due as u64 * 8 + host as u64));
     let start = due + random.i64(1..1500);
     for (at, event) in &scenario.events {
@@ -67,7 +68,10 @@ pub(super) fn start_time(scenario: &Scenario, host: usize, due: i64) -> Option<i
             && *own == host
             && start >= *at
         {
-            return Some(start - by).filter(|start| start > at);
+            let shifted = start - by;
+            let between = shifted.min(start)..shifted.max(start);
+            let is_edited = scenario.edits(job).any(|at| between.contains(&at));
+            return (shifted > *at && !is_edited).then_some(shifted);
         }
     }
     Some(start)

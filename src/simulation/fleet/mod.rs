@@ -102,6 +102,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         205_004_427,
         205_006_937,
         210_002_718,
+        225_002_581,
     ] {
         let scenario = swarm::draw(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {
@@ -137,7 +138,15 @@ fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
 
 #[test]
 fn stories_that_have_shown_a_fault_keep_the_six_rules() {
-    for story in [40_000_069, 92_000_529, 155_021_207].map(draw_story) {
+    for story in [
+        40_000_069,
+        92_000_529,
+        155_021_207,
+        220_008_016,
+        225_007_622,
+    ]
+    .map(draw_story)
+    {
         if let Some(violation) = oracle::judge_story(&story, &player::play_story(&story)).first() {
             panic!("{}\n{}", story.title, timeline::breach(violation));
         }

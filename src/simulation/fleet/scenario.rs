@@ -175,6 +175,16 @@ pub(super) enum PowerOff {
 }
 
 impl Scenario {
+    /// Returns when a job's times or the zone were edited.
+    pub(super) fn edits(&self, number: usize) -> impl Iterator<Item = i64> {
+        let is_edit = move |event: &Event| match event {
+            Event::Move { job, .. } => *job == number,
+            _ => matches!(event, Event::NewZone { .. }),
+        };
+        let events = self.events.iter();
+        events.filter_map(move |(at, event)| is_edit(event).then_some(*at))
+    }
+
     /// Returns whether a restore gives the store another URL within a span.
     pub(super) fn gets_new_url_in(&self, span: std::ops::Range<i64>) -> bool {
         self.events.iter().any(|(at, event)| {

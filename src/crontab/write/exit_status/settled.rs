@@ -87,9 +87,10 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
                 .get(1)
                 .is_some_and(|word| word.kind == TokenKind::Literal)
     };
+    let uses_any_variable = |it: &AndOr<'_>| it.tokens.iter().any(ShellToken::has_substitution);
     exits_on_failure(job)
         || later.last().is_some_and(exits_with_number)
-        || (!later.is_empty() && keeps_status(list))
+        || (later.iter().any(uses_any_variable) && keeps_status(list))
 }
 
 /// Returns whether a list that begins with the job fails if that does. What goes wrong within the job is

@@ -163,7 +163,15 @@ impl Story {
         };
         // Starts all day long make even a short deployment show at two due times.
         let starts_all_day = self.mistake == Some(Mistake::FieldsMoreOften);
-        has_other_job || starts_all_day || differs_by_start || self.style.by_host != ByHost::Nothing
+        // So do the two starts that come close together when a scheduler's zone changes.
+        let is_deployed_near = |at: i64| self.may_change_command_in(at - DAY..at + DAY);
+        let is_deployed_with_zone = self.mistake == Some(Mistake::SchedulerInAnotherZone)
+            && (is_deployed_near(self.trouble.start) || is_deployed_near(self.trouble.end));
+        has_other_job
+            || starts_all_day
+            || is_deployed_with_zone
+            || differs_by_start
+            || self.style.by_host != ByHost::Nothing
     }
 
     pub(in crate::simulation::fleet) fn has_host_name_in_commands(&self) -> bool {

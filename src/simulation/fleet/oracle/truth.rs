@@ -176,12 +176,7 @@ impl<'a> Truth<'a> {
 
     /// Returns when the job's times or the zone were edited.
     pub(super) fn edits(&self) -> impl Iterator<Item = i64> {
-        let is_edit = |event: &Event| match event {
-            Event::Move { job, .. } => *job == self.number,
-            _ => matches!(event, Event::NewZone { .. }),
-        };
-        let events = self.scenario.events.iter();
-        events.filter_map(move |(at, event)| is_edit(event).then_some(*at))
+        self.scenario.edits(self.number)
     }
 
     pub(super) fn has_edit_in(&self, span: Range<i64>) -> bool {

@@ -166,7 +166,7 @@ impl<'a> Player<'a> {
                 };
                 for host in 0..hosts {
                     if let Some(at) =
-                        cron::start_time(self.scenario, host, due.at + self.jobs[job].delay)
+                        cron::start_time(self.scenario, host, job, due.at + self.jobs[job].delay)
                     {
                         self.plan(
                             at,
