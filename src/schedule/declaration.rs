@@ -63,6 +63,10 @@ impl DeclaredJob {
                 Some((Every::Calendar(calendar), from))
             }
             (None, Every::Interval(length)) if job.interval() == *length => None,
+            // Its failure has not been reported yet, so the grace must not begin anew.
+            _ if job.failed_at().is_some() && job.may_recover_within_grace() => {
+                Some((self.every.clone(), before_open_due_time(job)))
+            }
             _ => Some((self.every.clone(), job.now)),
         }
     }
@@ -85,8 +89,8 @@ impl DeclaredJob {
     }
 }
 
-/// Returns the moment after which the due time that has no success yet comes next, in any zone. A new
-/// zone moves that run, perhaps into the past, but must not make dblock forget it.
+/// Returns the moment after which the due time that has no success yet comes next, in any zone. An
+/// edit moves that run, perhaps into the past, but must not make dblock forget it.
 fn before_open_due_time(job: &ScheduledJob) -> StoreTime {
     let open = job.due_at();
     (open - job.period(open) / 2).max(job.since()).min(job.now)
@@ -283,6 +287,20 @@ mod tests {
         declare_job(&mut key, "web-1", &patient, 125);
         key.check_out(&fixtures::lease(2, 10), 0, &hourly(120), 130);
         assert!(!key.state(210).job.is_overdue());
+    }
+
+    #[test]
+    fn new_times_do_not_renew_the_long_grace_of_a_job_that_has_failed() {
+        let patient = |calendar| DeclaredJob {
+            grace: Some(Duration::from_secs(2 * 3600)),
+            ..job(calendar)
+        };
+        let mut key = TestKey::with_successes(&[60]);
+        key.run(&hourly(120), 1);
+        declare_job(&mut key, "web-1", &patient(HOURLY), 121);
+        declare_job(&mut key, "web-1", &patient("CRON_TZ=UTC 20 * * * *"), 162);
+        assert!(!key.state(260).job.is_overdue());
+        assert!(key.state(261).job.is_overdue());
     }
 
     #[test]

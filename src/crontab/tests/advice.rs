@@ -530,7 +530,32 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         JOB; s=$?; [ $s -eq 0 -o $s -eq 24 ]   =>
         JOB; s=$?; [ -f stop ] && exit 1; exit $s =>
         bash -c 'JOB; s=$?; if [[ $s -ne 0 && $s -ne 24 ]]; then exit 1; fi' =>
-        /opt/check; [ $? = 3 ] && exit 0; JOB  =>
+        JOB; s=$?; [ $s -eq 24 ] && exit 0; logger $s => not of job
+        JOB; if [ $? -eq 124 ]; then exit 1; fi => not of job
+        JOB; if [ $? != 0 ]; then [ -s log ] && mail ops <log; fi => not of job
+        JOB; [ $? = 0 ] || grep -v DEBUG log   => not of job
+        JOB; s=$?; if [ -s log ]; then exit $s; fi => not of job
+        if ! JOB; then s=$?; logger no; exit $s; fi => if job fails
+        if JOB; then logger ok; else logger no; exit $?; fi => if job fails
+        if JOB; then logger ok; else s=$?; logger no; exit $s; fi =>
+        if ! JOB; then logger no; exit $E_FAILED; fi =>
+        if ! JOB; then logger no; s=1; fi; /opt/clean; exit $s =>
+        for i in 1 2 3; do JOB && break; [ $i -gt 3 ] && exit 1; sleep 9; done => not of job
+        for i in 1 2 3; do JOB && break; [ $i = 3 ] && exit 1; sleep 9; done =>
+        for d in a b; do JOB $d || n=$((n+1)); done; echo $n => its own shell does not exit with that
+        o=$(JOB); if [ $? != 0 ]; then [ -n "$o" ] && mail ops; fi => not of job
+        n=0; for d in a b; do JOB $d || : $((n+=1)); done; exit $n =>
+        JOB || e=$((e|2)); /opt/b || e=$((4+e)); exit $e =>
+        JOB && ok=1 || ok=0; date; exit $((!ok)) =>
+        s=1; JOB && s=0; date; exit $s         =>
+        { JOB; s=$?; } >log; rm -f a; exit $s  =>
+        s=$(JOB >log; echo $?); rm -f a; exit $s =>
+        JOB; s=$?; date; /usr/bin/test $s -eq 0 =>
+        JOB; s=$?; [ \( $s -eq 0 \) -o \( $s -eq 24 \) ] =>
+        bash -c 'JOB; s=$?; date; (( s == 0 )) || exit $s' =>
+        bash -c 'JOB; if (( $? != 0 )); then exit 1; fi' =>
+        bash -c 'JOB; let s=$?; date; exit $s' =>
+        bash -c 'JOB; s=$?; [[ $s > 0 ]] && exit 1; date' =>
         /opt/pre; [ $? != 0 ] && exit 1; JOB | gzip => status of gzip, not of job
         JOB; if [ $? = 0 ]; then exit 0; else mail ops; fi => not of job
         e=0; JOB || e=1; [ $e != 0 ] && exit 2; [ -d $x ] || exit 1 =>

@@ -20,9 +20,14 @@ pub(super) fn reports_on_job(command: &[ShellToken]) -> bool {
         "until" | "while" => rest.iter().any(is_test),
         _ => false,
     };
+    // After `if ! JOB`, `$?` is 0. So only a dry run shows what `exit $s` returns.
+    let exits_with_variable =
+        |step: &ShellStep| command[0].text == "if" && step.arguments().any(|it| it.contains('$'));
+    let settles_status =
+        |step: &ShellStep| step.is_one_of("exit false") && !exits_with_variable(step);
     may_succeed_without_job
         && role_without_condition(condition) > Role::Ping
-        && (rest.iter()).all(|step| reports(step) && !step.is_one_of("exit false"))
+        && (rest.iter()).all(|step| reports(step) && !settles_status(step))
 }
 
 /// Returns such an `if` from anywhere in a script, unless a variable keeps the failure.

@@ -87,10 +87,15 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
                 .get(1)
                 .is_some_and(|word| word.kind == TokenKind::Literal)
     };
-    let uses_any_variable = |it: &AndOr<'_>| it.tokens.iter().any(ShellToken::has_substitution);
     exits_on_failure(job)
+        || (later.first().is_some_and(is_only_exit) && handlers_of(job).is_empty())
         || later.last().is_some_and(exits_with_number)
-        || (later.iter().any(uses_any_variable) && keeps_status(list))
+        || (uses_any_variable(later) && keeps_status(list))
+}
+
+/// Commands without a variable know nothing of an earlier status, so they need not be played through.
+pub(super) fn uses_any_variable(commands: &[AndOr<'_>]) -> bool {
+    (commands.iter().flat_map(|it| it.tokens)).any(ShellToken::has_substitution)
 }
 
 /// Returns whether a list that begins with the job fails if that does. What goes wrong within the job is

@@ -44,8 +44,8 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     // failure only if no run succeeds within that grace."
     // Not in the manual of 0.2.3: the store keeps no beginnings of earlier runs, so a late run counts from its due time.
     let end_of_grace = due.at + due.grace + MINUTE;
-    // jobs.md: after a declaration, "the job does not become overdue at its old time". The grace of a due time
-    // that is still open counts from the nearest new time.
+    // jobs.md: after a declaration, "the job does not become overdue at its old time". The grace of a failed
+    // run then counts from the nearest new time.
     let is_moved = truth.has_edit_in(due.at..end_of_grace);
     let within_grace = due.at..end_of_grace + if is_moved { truth.job.period / 2 } else { 0 };
     let has_timely_success = truth.successes().any(|run| {

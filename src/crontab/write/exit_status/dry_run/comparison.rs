@@ -1,27 +1,33 @@
 //! The results of `test`, `[` and `[[`, and the patterns of `case`, as far as they compare known values.
 
 use super::super::exit::TESTS;
+use super::arithmetic::apply;
 use super::values::Variables;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among};
 
-/// An `&&` or `||` splits `[[ … ]]` into two steps, which together mean the same.
-pub(super) fn is_comparison(step: &ShellStep) -> bool {
-    step.is_one_of(TESTS) || step.arguments().last() == Some("]]")
-}
-
-/// Returns whether a comparison holds. A part that depends on anything else has the result `unknown`.
-pub(super) fn result_of_comparison(step: &ShellStep, variables: &Variables, unknown: bool) -> bool {
-    let is_bracket =
-        |word: &&ShellToken| is_among(TESTS, &word.text) || is_among("] ]]", &word.text);
-    let words = step.words.iter().filter(|word| !is_bracket(word));
-    let values = Vec::from_iter(words.map(|word| variables.value_of(word)));
+/// Returns whether a comparison holds, or `None` if the command is none. A part that depends on anything
+/// else has the result `unknown`.
+pub(super) fn result_of_comparison(
+    command: &[ShellToken],
+    step: &ShellStep,
+    variables: &Variables,
+    unknown: bool,
+) -> Option<bool> {
+    // An `&&` or `||` splits `[[ … ]]` into two commands, which together mean the same. A `>` is no redirection there.
+    let words = match command.iter().position(|word| word.text == "]]") {
+        Some(end) => &command[..end],
+        None if step.is_one_of(TESTS) => &step.words[1..],
+        None => return None,
+    };
+    let operands = (words.iter()).filter(|word| !is_among(r"[[ ] ( ) \( \)", &word.text));
+    let values = Vec::from_iter(operands.map(|word| variables.value_of(word)));
     let texts = Vec::from_iter(values.iter().map(Option::as_deref));
     let mut alternatives = texts.split(|word| *word == Some("-o"));
-    alternatives.any(|alternative| {
+    Some(alternatives.any(|alternative| {
         let mut parts = alternative.split(|word| *word == Some("-a"));
         parts.all(|part| compare(part).unwrap_or(unknown))
-    })
+    }))
 }
 
 fn compare(words: &[Option<&str>]) -> Option<bool> {
@@ -32,16 +38,7 @@ fn compare(words: &[Option<&str>]) -> Option<bool> {
         [left, Some("=" | "=="), right] => Some(left? == right?),
         [left, Some("!="), right] => Some(left? != right?),
         [left, operator, right] => {
-            let order = left?.parse::<i64>().ok()?.cmp(&right?.parse().ok()?);
-            match operator? {
-                "-eq" => Some(order.is_eq()),
-                "-ne" => Some(order.is_ne()),
-                "-lt" => Some(order.is_lt()),
-                "-le" => Some(order.is_le()),
-                "-gt" => Some(order.is_gt()),
-                "-ge" => Some(order.is_ge()),
-                _ => None,
-            }
+            Some(apply(left?.parse().ok()?, operator?, right?.parse().ok()?)? != 0)
         }
         _ => None,
     }

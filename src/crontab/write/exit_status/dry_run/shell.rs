@@ -2,10 +2,10 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use super::comparison::{is_comparison, matches_pattern, result_of_comparison};
-use super::values::Variables;
+use super::comparison::{matches_pattern, result_of_comparison};
+use super::values::{Variables, expression_in};
 use crate::crontab::judge::doubts::is_test;
-use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Branch, Command, CommandKind, Pipeline, span_of};
 
@@ -110,6 +110,8 @@ impl Shell {
     fn pipeline(&mut self, pipeline: &Pipeline<'_>) -> Flow {
         if pipeline.tokens[0].span.start == self.premises.job_start {
             self.calls += 1;
+            // As in `output=$(JOB)`.
+            self.variables.assign(&pipeline.tokens[..1]);
             let fails = self.calls <= self.premises.failing_calls;
             self.end_with(if fails { self.premises.failure } else { 0 })?;
         } else if let [only] = &pipeline.commands[..] {
@@ -142,6 +144,10 @@ impl Shell {
         match (&command.kind, &*command.tokens[0].text) {
             (CommandKind::Simple, _) => self.simple_command(command.tokens),
             (CommandKind::Braces(list), _) => self.list(list),
+            (CommandKind::Subshell(_), _) if is_arithmetic(command.tokens) => {
+                let words = Vec::from_iter(command.tokens.iter().map(|it| &*it.text));
+                self.arithmetic_command(&words[2..words.len() - 2].concat())
+            }
             (CommandKind::Subshell(list), _) => self.subshell(command.tokens, |it| it.list(list)),
             (CommandKind::Compound(branches), "if" | "case") => self.choose(command, branches),
             (CommandKind::Compound(branches), keyword) => match branches.first() {
@@ -174,7 +180,8 @@ impl Shell {
 
     fn repeat(&mut self, only: &Branch<'_>, is_until: bool) -> Flow {
         let mut status_of_body = 0;
-        for _ in 0..ROUNDS {
+        for round in 0..ROUNDS {
+            self.set_variable_of_loop(only.header, round + 1 == ROUNDS);
             let is_job_in_body = self.is_before_job() && !self.has_job(only.header);
             if !is_job_in_body && !only.condition.is_empty() {
                 // A condition such as `read` has to let the loop go on, or there would be no later round.
@@ -196,11 +203,34 @@ impl Shell {
         self.end_with(status_of_body)
     }
 
+    /// Plays the first and the last word of `for NAME in WORDS; do`.
+    fn set_variable_of_loop(&mut self, header: &[ShellToken], is_last_round: bool) {
+        if let [keyword, name, _, words @ .., _, _] = header
+            && keyword.text == "for"
+        {
+            let word = if is_last_round {
+                words.last()
+            } else {
+                words.first()
+            };
+            let literal = word.filter(|it| it.kind == TokenKind::Literal);
+            self.variables
+                .set(&name.text, literal.map(|it| it.text.clone()));
+        }
+    }
+
     fn holds(&mut self, condition: &[AndOr<'_>]) -> ControlFlow<Leave, bool> {
         let outer = std::mem::replace(&mut self.is_in_condition, true);
         let flow = self.list(condition);
         self.is_in_condition = outer;
         flow.map_continue(|()| self.has_succeeded())
+    }
+
+    /// As in `(( s == 0 ))` and `let n++`.
+    fn arithmetic_command(&mut self, expression: &str) -> Flow {
+        let value = self.variables.calculate(expression);
+        let holds = value.map_or(self.premises.unknown_tests_pass, |it| it != 0);
+        self.end_with((!holds).into())
     }
 
     fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
@@ -219,9 +249,16 @@ impl Shell {
             "exit" => (self.exit(&step), Break(Leave::Shell)),
             "break" => (0, Break(Leave::Loop)),
             "continue" => (0, Break(Leave::Round)),
-            "true" | ":" => (0, Continue(())),
+            "let" => return self.arithmetic_command(&String::from_iter(step.arguments())),
+            "true" | ":" => {
+                // As in `: $((n += 1))`.
+                for expression in step.arguments().filter_map(expression_in) {
+                    self.variables.calculate(expression);
+                }
+                (0, Continue(()))
+            }
             "false" | "/bin/false" | "/usr/bin/false" => (1, Continue(())),
-            _ => ((!self.succeeds(&step)).into(), Continue(())),
+            _ => ((!self.succeeds(tokens, &step)).into(), Continue(())),
         };
         self.end_with(status)?;
         flow
@@ -230,7 +267,7 @@ impl Shell {
     /// Notes an `exit`, and returns its status.
     fn exit(&mut self, step: &ShellStep) -> i64 {
         let status = match step.words.get(1).map(|word| self.variables.value_of(word)) {
-            Some(None) => 0,
+            Some(None) => 1,
             Some(Some(text)) if !text.is_empty() => text.parse().unwrap_or(1),
             _ => self.variables.last_status,
         };
@@ -239,12 +276,17 @@ impl Shell {
         status
     }
 
-    fn succeeds(&self, step: &ShellStep) -> bool {
-        if is_comparison(step) {
-            return result_of_comparison(step, &self.variables, self.premises.unknown_tests_pass);
-        }
-        let is_variable = step.words[0].text.starts_with('$') && step.words.len() == 1;
-        let is_unknown_test = is_test(step) || is_variable || self.is_in_condition;
-        !is_unknown_test || self.premises.unknown_tests_pass
+    fn succeeds(&self, command: &[ShellToken], step: &ShellStep) -> bool {
+        let unknown = self.premises.unknown_tests_pass;
+        result_of_comparison(command, step, &self.variables, unknown).unwrap_or_else(|| {
+            let is_variable = step.words[0].text.starts_with('$') && step.words.len() == 1;
+            unknown || !(is_test(step) || is_variable || self.is_in_condition)
+        })
     }
+}
+
+/// The parser takes `(( … ))` for a subshell within a subshell.
+fn is_arithmetic(subshell: &[ShellToken]) -> bool {
+    matches!(subshell, [first, second, .., _, last]
+        if second.is(&["("]) && first.span.end == second.span.start && last.is(&[")"]))
 }

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use super::super::variables::{assigned_name, is_of_name, uses_variable};
+use super::super::variables::{assigned_name, is_of_name};
+use super::arithmetic::{evaluate, split_assignment};
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::syntax::AndOr;
 
@@ -36,10 +37,23 @@ impl Variables {
         for word in command {
             if let Some(name) = assigned_name(word) {
                 let value = self.value_from(word, name.len() + 1);
-                let value = value.unwrap_or_else(|| SOME_TEXT.to_owned());
-                self.values.insert(name.to_owned(), Some(value));
+                self.set(name, value.or_else(|| Some(SOME_TEXT.to_owned())));
             }
         }
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: Option<String>) {
+        self.values.insert(name.to_owned(), value);
+    }
+
+    /// Returns the value of an arithmetic expression, and makes its assignment.
+    pub(super) fn calculate(&mut self, text: &str) -> Option<i64> {
+        let (name, expression) = split_assignment(text);
+        let value = self.number(&expression);
+        if let Some(name) = name {
+            self.set(name, value.map(|it| it.to_string()));
+        }
+        value
     }
 
     pub(super) fn value_of(&self, word: &ShellToken) -> Option<String> {
@@ -50,26 +64,21 @@ impl Variables {
         let text = &word.text[start..];
         if word.kind == TokenKind::Literal {
             Some(text.to_owned())
+        } else if let Some(inner) = expression_in(text) {
+            Some(self.number(&split_assignment(inner).1)?.to_string())
         } else if text.contains("$(") || text.contains('`') {
-            self.computed(word).map(|number| number.to_string())
+            None
         } else {
             self.expanded(text)
         }
     }
 
-    /// Takes any computation for a sum. All that matters about `$((a | b))` or `$(expr $n + 1)` is that the
-    /// result is 0 only if the operands are.
-    fn computed(&self, word: &ShellToken) -> Option<i64> {
-        let names = word.text.split(|letter| !is_of_name(letter));
-        let names = names
-            .filter(|name| self.values.contains_key(*name))
-            .chain(["?"]);
-        let mut operands = names.filter(|name| uses_variable(word, name)).peekable();
-        operands.peek()?;
-        let numbers = operands.filter_map(|name| self.get(name)?.parse().ok());
-        let terms = word.text.split('+').skip(1);
-        let increments = terms.map(|term| i64::from(term.trim_start().starts_with('1')));
-        Some(numbers.chain(increments).fold(0, i64::saturating_add))
+    /// In arithmetic, a variable that is unset or empty counts as 0.
+    fn number(&self, expression: &str) -> Option<i64> {
+        evaluate(expression, &|name| match self.get(name).as_deref() {
+            None | Some("") => (!name.is_empty()).then_some(0),
+            Some(text) => text.parse().ok(),
+        })
     }
 
     fn expanded(&self, text: &str) -> Option<String> {
@@ -90,10 +99,11 @@ impl Variables {
             return Some((self.get(name)?, rest));
         };
         let (name, modifier) = split_name(inner);
-        let value = self.get(name)?;
-        match modifier.trim_start_matches(':').strip_prefix(['-', '=']) {
-            Some(default) if value.is_empty() => Some((default.to_owned(), rest)),
-            _ => Some((value, rest)),
+        let default = modifier.trim_start_matches(':').strip_prefix(['-', '=']);
+        match (self.get(name), default) {
+            (Some(value), Some(_)) if !value.is_empty() => Some((value, rest)),
+            (_, Some(default)) => Some((default.to_owned(), rest)),
+            (value, None) => Some((value?, rest)),
         }
     }
 
@@ -103,6 +113,12 @@ impl Variables {
             _ => self.values.get(name)?.clone(),
         }
     }
+}
+
+/// Returns what `$((…))` or `$(expr …)` calculates.
+pub(super) fn expression_in(word: &str) -> Option<&str> {
+    let forms = [("$((", "))"), ("$(expr ", ")"), ("`expr ", "`")];
+    (forms.iter()).find_map(|(start, end)| word.strip_prefix(start)?.strip_suffix(end))
 }
 
 fn split_name(text: &str) -> (&str, &str) {

@@ -2,11 +2,13 @@
 
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{keeps_failure_of_condition, reports_on_job};
+use super::super::dry_run::{Rounds, failure_counts};
 use super::super::later::{Fate, can_add_status, fate_of_status};
-use super::super::main_program::position_of_reported_job;
+use super::super::main_program::{main_pipeline, position_of_reported_job};
 use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::settled::{
     exits, has_assignment_for_failure, ignores_all_failures, sections, sets_status_itself,
+    uses_any_variable,
 };
 use super::super::unclear::{is_clearly_the_job, is_conditional, tests_before_program};
 use super::{Position, Script};
@@ -17,7 +19,9 @@ use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 impl Script<'_, '_> {
     /// Rewrites commands that are separated by `;` or `&`.
     pub(super) fn list(&mut self, list: &[AndOr<'_>], position: Position) {
-        if let Some(last) = list.last().filter(|it| reports_on_job(it.tokens)) {
+        if let Some(last) = list.last().filter(|it| reports_on_job(it.tokens))
+            && !failure_counts(self.commands, &last.tokens[1..], Rounds::All)
+        {
             self.job_in_condition(last.tokens, Obstacle::UnclearIntent);
         }
         for section in sections(list) {
@@ -62,8 +66,10 @@ impl Script<'_, '_> {
             }
             return;
         }
-        // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.
         let is_settled = sets_status_itself(&list[main..])
+            // As in `{ JOB; s=$?; } >LOG; exit $s`.
+            || (uses_any_variable(later) && self.failure_counts(main_pipeline(job), Rounds::All))
+            // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.
             || (before.iter()).any(|it| keeps_failure_of_condition(it, self.commands));
         if is_settled && has_assignment_for_failure(job) {
             return self.work(&job.parts(), Position::Within);
