@@ -12,6 +12,7 @@ fn crontabs() {
         "0 9 1-7 * * root [ $(date +\\%u) = 7 ] && y\n* * * * * root dblock run -k k --every 1h z\n",
         "#Ansible: a\n* * * * * cd /srv; php artisan schedule:run\n@daily x | grep -v y\n",
         "0 1 * * * (cd / && ./a &>l) | b || c $?; if d; then e; fi &\n@daily ./a && curl u\n",
+        "@daily for d in a b; do ./a || e=$((e|1)); done; case $e in 0) ;; *) exit ${e:-1};; esac\n",
     ];
     let words = "%|\\%|#|&&|;|`|$(|)|${|~|=|-|@reboot|# dblock: skip\n|dblock run |CRON_TZ=UTC\n";
     fuzz::text(1500, &samples, words, |text| {

@@ -543,9 +543,14 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         for i in 1 2 3; do JOB && break; [ $i -gt 3 ] && exit 1; sleep 9; done => not of job
         for i in 1 2 3; do JOB && break; [ $i = 3 ] && exit 1; sleep 9; done =>
         for d in a b; do JOB $d || n=$((n+1)); done; echo $n => its own shell does not exit with that
-        o=$(JOB); if [ $? != 0 ]; then [ -n "$o" ] && mail ops; fi => not of job
+        o=$(JOB 2>&1); if [ $? != 0 ]; then [ -n "$o" ] && mail ops; fi => not of job
         n=0; for d in a b; do JOB $d || : $((n+=1)); done; exit $n =>
         JOB || e=$((e|2)); /opt/b || e=$((4+e)); exit $e =>
+        JOB; s=$?; date; exit $((s == 24 ? 0 : s)) =>
+        JOB; s=$(echo $?); date; exit $s       =>
+        if ! JOB; then logger no; s=1; fi; rm -f a; exit $s =>
+        bash -c 'JOB; s=$?; if (( $s != 0 )); then exit $s; fi' =>
+        JOB || [ $? = 24 ]; exit               =>
         JOB && ok=1 || ok=0; date; exit $((!ok)) =>
         s=1; JOB && s=0; date; exit $s         =>
         { JOB; s=$?; } >log; rm -f a; exit $s  =>

@@ -16,7 +16,8 @@ pub(super) fn reports_on_job(command: &[ShellToken]) -> bool {
         return false;
     };
     let may_succeed_without_job = match &*command[0].text {
-        "if" => true,
+        // `(( … ))` is a test.
+        "if" => !command.iter().skip(1).take(2).all(|it| it.is(&["("])),
         "until" | "while" => rest.iter().any(is_test),
         _ => false,
     };

@@ -16,8 +16,9 @@ use crate::crontab::read::syntax::AndOr;
 /// What the script's variables may hold before the job. `None` is any other text.
 const INITIAL_VALUES: [Option<&str>; 4] = [Some("0"), Some(""), Some("1"), None];
 
-/// The statuses with which the job fails. There are two because of tests such as `[ $? -le 1 ]`.
-const FAILURES: [i64; 2] = [1, 127];
+/// The statuses with which the job fails. The second is for `[ $? -le 1 ]`, and has no meaning that a script
+/// might single out.
+const FAILURES: [i64; 2] = [1, 113];
 
 /// The rounds of a loop in which the job fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,7 +31,14 @@ pub(super) enum Rounds {
 /// Returns whether the failure of the pipeline at the beginning of `job` decides the status of its shell. That
 /// is the shell of the whole `script`, unless the job stands in parentheses or in a pipe.
 pub(super) fn failure_counts(script: &[AndOr<'_>], job: &[ShellToken], rounds: Rounds) -> bool {
-    INITIAL_VALUES.into_iter().any(|initial_value| {
+    let mut words = script.iter().flat_map(|command| command.tokens);
+    let has_variables = words.any(ShellToken::is_assignment);
+    let initial_values: &[_] = if has_variables {
+        &INITIAL_VALUES
+    } else {
+        &[None]
+    };
+    initial_values.iter().any(|&initial_value| {
         let results = [true, false].map(|unknown_tests_pass| {
             let premises = Premises {
                 job_start: job[0].span.start,
@@ -66,4 +74,62 @@ fn compare_runs(script: &[AndOr<'_>], without_failure: Premises, rounds: Rounds)
         has_own_exit || (good_run.status == 0 && bad_run.status != 0)
     });
     (counts || good_run.status == 0).then_some(counts)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+    use crate::crontab::read::{shell::tokens, syntax::parse};
+
+    const BEGINNINGS: &str = "
+        job; e=$?
+        job || e=1
+        { job || e=$((e + 2)); } 2>&1
+        if ! job; then e=1; fi
+        for d in a b; do job || e=$?; done";
+
+    const LATER_COMMANDS: &str = "
+        other
+        e=$?
+        exit $e
+        (exit $e)
+        (exit $e) || other
+        [ $e = 0 ] && other
+        [ $e -eq 0 ] || exit 1
+        [ $e = 0 ] || (other; exit 1)
+        { other; exit $e; } | other
+        case $e in 0) ;; *) false;; esac
+        if [ $e != 0 ]; then other; exit $?; fi";
+
+    fn succeeds_in_a_real_shell(script: &str, status_of_job: u8) -> bool {
+        let functions = format!("job() {{ return {status_of_job}; }}; other() {{ :; }}");
+        let mut shell = Command::new("sh");
+        shell.arg("-c").arg(format!("{functions}; e=0; {script}"));
+        shell.status().expect("a shell").success()
+    }
+
+    #[test]
+    fn a_dry_run_agrees_with_a_real_shell() {
+        let lines = |text: &'static str| Vec::from_iter(text.trim().lines().map(str::trim));
+        let (beginnings, later) = (lines(BEGINNINGS), lines(LATER_COMMANDS));
+        let pairs = later
+            .iter()
+            .flat_map(|one| later.iter().map(move |other| (one, other)));
+        for ((second, third), first) in pairs.zip(beginnings.iter().cycle()) {
+            let script = format!("{first}; {second}; {third}");
+            let tokens = tokens(&script).expect("tokens");
+            let commands = parse(&tokens).expect("a list");
+            let job = tokens
+                .iter()
+                .position(|it| ["!", "job"].contains(&&*it.text));
+            assert!(succeeds_in_a_real_shell(&script, 0), "{script}");
+            assert_eq!(
+                failure_counts(&commands, &tokens[job.expect("a job")..], Rounds::All),
+                !succeeds_in_a_real_shell(&script, 1),
+                "{script}"
+            );
+        }
+    }
 }

@@ -88,7 +88,7 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
                 .is_some_and(|word| word.kind == TokenKind::Literal)
     };
     exits_on_failure(job)
-        || (later.first().is_some_and(is_only_exit) && handlers_of(job).is_empty())
+        || (later.first().is_some_and(is_only_exit) && !has_assignment_for_failure(job))
         || later.last().is_some_and(exits_with_number)
         || (uses_any_variable(later) && keeps_status(list))
 }

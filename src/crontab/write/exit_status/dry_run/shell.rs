@@ -60,7 +60,8 @@ pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
         calls: 0,
         is_in_condition: false,
     };
-    let _ = shell.list(script);
+    // Whichever way a shell ends, it has the status of its last command.
+    _ = shell.list(script);
     Outcome {
         status: shell.variables.last_status,
         chosen_exit: shell.chosen_exit,
@@ -131,7 +132,7 @@ impl Shell {
 
     fn subshell(&mut self, tokens: &[ShellToken], play: impl FnOnce(&mut Self) -> Flow) -> Flow {
         let outer = self.variables.clone();
-        let _ = play(self);
+        _ = play(self);
         if self.has_job(tokens) {
             return Break(Leave::Script);
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::variables::{assigned_name, is_of_name};
+use super::super::variables::{assigned_name, is_of_name, uses_variable};
 use super::arithmetic::{evaluate, split_assignment};
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::syntax::AndOr;
@@ -64,13 +64,20 @@ impl Variables {
         let text = &word.text[start..];
         if word.kind == TokenKind::Literal {
             Some(text.to_owned())
-        } else if let Some(inner) = expression_in(text) {
-            Some(self.number(&split_assignment(inner).1)?.to_string())
         } else if text.contains("$(") || text.contains('`') {
-            None
+            let exact = expression_in(text).and_then(|it| self.number(&split_assignment(it).1));
+            Some(exact.or_else(|| self.highest_operand(word))?.to_string())
         } else {
             self.expanded(text)
         }
+    }
+
+    /// It stands in for the result of any other computation, such as `$(echo $?)` or `$((a > b ? a : b))`.
+    fn highest_operand(&self, word: &ShellToken) -> Option<i64> {
+        let names = word.text.split(|letter| !is_of_name(letter)).chain(["?"]);
+        let numbers = names.filter_map(|name| Some((name, self.get(name)?.parse().ok()?)));
+        let operands = numbers.filter(|(name, _)| uses_variable(word, name));
+        operands.map(|(_, number)| number).max()
     }
 
     /// In arithmetic, a variable that is unset or empty counts as 0.

@@ -70,7 +70,7 @@ impl Script<'_, '_> {
             // As in `{ JOB; s=$?; } >LOG; exit $s`.
             || (uses_any_variable(later) && self.failure_counts(main_pipeline(job), Rounds::All))
             // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.
-            || (before.iter()).any(|it| keeps_failure_of_condition(it, self.commands));
+            || (list[..=main].iter()).any(|it| keeps_failure_of_condition(it, self.commands));
         if is_settled && has_assignment_for_failure(job) {
             return self.work(&job.parts(), Position::Within);
         }
