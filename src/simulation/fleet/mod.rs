@@ -103,6 +103,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         205_006_937,
         210_002_718,
         225_002_581,
+        240_000_066,
     ] {
         let scenario = swarm::draw(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {

@@ -73,7 +73,12 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
         let may_have_been_early = truth.removed_at() < now
             && run.end == RunEnd::Succeeded
             && (due.at - truth.job.period / 2..now).contains(&run.life.start);
-        has_succeeded || is_running || may_have_been_early
+        // dblock-run(1): with an interval, dblock "skips the job until half an interval has passed". That is
+        // also so for the step of a script that comes long after its due time.
+        let is_recent = truth.job.is_interval
+            && run.end == RunEnd::Succeeded
+            && (due.at.max(now - truth.job.period / 2)..now).contains(&run.life.start);
+        has_succeeded || is_running || may_have_been_early || is_recent
     });
     !is_served && truth.resolved_at(due).is_none_or(|at| at > now)
 }
