@@ -125,6 +125,11 @@ fn describe(wrong: &WrongStatus) -> String {
             )
         }
         Err(Obstacle::UnclearIntent) => remedy_in_outline(&wrong.cause),
+        Err(Obstacle::SpecialStatus) => {
+            "keep the key, and exit with the status of the job, or with 0 for each status N that is \
+             no failure: JOB; s=$?; [ $s = N ] && s=0; …; exit $s"
+                .to_owned()
+        }
         Err(Obstacle::Parallel) => {
             "give each program an entry of its own, or keep the key and wait for the job: \
              JOB & p=$!; …; wait $p"
@@ -181,8 +186,9 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 fn remedy_in_outline(cause: &Cause) -> String {
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
-            return "a request that does any work has to stay as it is; for a mere ping, keep the key, \
-                    and move the request to --on-success once every host has dblock 0.2.4 or newer"
+            return "a request that does any work has to stay where it is, and curl then needs --fail; \
+                    for a mere ping, keep the key, and move the request to --on-success once every \
+                    host has dblock 0.2.4 or newer"
                 .to_owned();
         }
         // The braces keep what is added within a guard or a pipe before it.

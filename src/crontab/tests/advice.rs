@@ -36,7 +36,7 @@ const REPLACEMENTS: &str = r#"
     rsync a b && curl https://a        => --on-success 'curl https://a' -- rsync a b
     pg_dumpall >/b/d && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'pg_dumpall >/b/d'
     JOB >log || tail log | mail ops    => -- /bin/sh -c 'JOB >log || { s=$?; tail log | mail ops; exit $s; }'
-    JOB; curl https://a/cron.php       => -- /bin/sh -c 'JOB; s=$?; curl https://a/cron.php || s=$?; exit $s'
+    JOB; curl -f https://a/cron.php    => -- /bin/sh -c 'JOB; s=$?; curl -f https://a/cron.php || s=$?; exit $s'
     date; dump >>log; date             => -- /bin/sh -c 'date; dump >>log; s=$?; date; exit $s'
     dump; curl https://a/$?            => -- /bin/sh -c 'dump; s=$?; curl https://a/$s; exit $s'
     JOB; echo $?; /opt/other           => -- /bin/sh -c 'JOB; s=$?; echo $s; /opt/other || s=$?; exit $s'
@@ -551,6 +551,17 @@ fn advice_names_whose_status_dblock_sees_and_is_silent_if_that_is_the_job() {
         if ! JOB; then logger no; s=1; fi; rm -f a; exit $s =>
         bash -c 'JOB; s=$?; if (( $s != 0 )); then exit $s; fi' =>
         JOB || [ $? = 24 ]; exit               =>
+        rsync a b; s=$?; [ $s -eq 24 ] && s=0; curl u/$s => for each status N that is no failure
+        JOB; s=$?; if [ $s -ne 0 ] && [ $s -ne 24 ]; then mail ops; fi => for each status N that is no failure
+        JOB; [ $? -gt 1 ] && mail ops; date    => for each status N that is no failure
+        JOB; case $? in 0|24) ;; *) mail ops;; esac => for each status N that is no failure
+        JOB || [ $? = 24 ] || mail ops         => for each status N that is no failure
+        JOB; s=$?; [ $s = 24 ] && s=0; curl u/$s; exit $s =>
+        JOB; s=$?; curl https://a/x.php || s=$?; exit $s => give curl the option --fail
+        curl -f u/a; s=$?; curl u/b || s=$?; exit $s => give curl the option --fail
+        JOB; s=$?; curl https://a/ping.php; exit $s =>
+        JOB && curl https://a/x.php            => curl then needs --fail
+        ok=false; JOB && ok=true; date; $ok    =>
         JOB && ok=1 || ok=0; date; exit $((!ok)) =>
         s=1; JOB && s=0; date; exit $s         =>
         { JOB; s=$?; } >log; rm -f a; exit $s  =>

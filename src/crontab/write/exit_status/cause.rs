@@ -39,6 +39,8 @@ pub(in crate::crontab) enum Obstacle {
     /// Only the user knows what to write, for example because another program may be the job, or a test
     /// decides whether the job runs.
     UnclearIntent,
+    /// The command tests for a certain status, which may be a good one, as 24 is for rsync.
+    SpecialStatus,
     /// Several commands run at the same time.
     Parallel,
     /// The status gets lost in a shell that this program starts, in a container or on another host.

@@ -13,7 +13,7 @@ use self::shell::{Premises, play};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::syntax::AndOr;
 
-/// What the script's variables may hold before the job. `None` is any other text.
+/// What the script's variables may hold before it assigns them. `None` is any other text.
 const INITIAL_VALUES: [Option<&str>; 4] = [Some("0"), Some(""), Some("1"), None];
 
 /// The statuses with which the job fails. The second is for `[ $? -le 1 ]`, and has no meaning that a script

@@ -3,11 +3,13 @@
 use super::cause::Cause;
 use super::conditions::{has_only_requests, may_be_job, role_without_condition};
 use super::curl::{has_option, ignored_errors};
+use super::dry_run::{Rounds, failure_counts};
 use crate::crontab::judge::roles::{Role, names_file};
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps};
+use crate::crontab::read::syntax::{self, AndOr};
 
-/// After other work, any request but an upload may be a ping, even if it sends a log or saves the answer. A ping
+/// After other work, most requests may be pings, even if they send a log or save the answer. A ping
 /// must not get `--fail`, or the finished job would run again.
 pub(super) fn hidden_http_error(command: &[ShellToken]) -> Option<Cause> {
     let script = shell_call(command).and_then(|call| shell::tokens(&call.script.text));
@@ -15,13 +17,16 @@ pub(super) fn hidden_http_error(command: &[ShellToken]) -> Option<Cause> {
     // As in `output=$(JOB); curl -d "$output" URL`.
     let mut substituted = tokens.iter().flat_map(|word| substitutions(&word.text));
     let may_follow_job = substituted.any(|inner| steps(&inner).iter().any(may_be_job));
-    let steps = steps(tokens);
+    let (list, steps) = (syntax::parse(tokens).unwrap_or_default(), steps(tokens));
     (0..steps.len()).find_map(|at| {
         let is_declared = steps
             .get(at + 1)
             .is_some_and(|next| next.is_one_of("true :"));
-        let is_work = uploads_result(&steps, at) || (!may_follow_job && is_first_work(&steps, at));
-        ignored_errors(&steps[at]).filter(|_| is_work && !is_declared)
+        let cause = ignored_errors(&steps[at]).filter(|_| !is_declared)?;
+        let is_work = uploads_result(&steps, at)
+            || (!may_follow_job && is_first_work(&steps, at))
+            || is_further_work(&list, &steps, at);
+        is_work.then_some(cause)
     })
 }
 
@@ -30,6 +35,13 @@ fn uploads_result(command: &[ShellStep], at: usize) -> bool {
     let before = command[..at].last();
     has_option(command[at].arguments(), "-T --upload-file")
         && before.is_some_and(|step| is_among("&& |", &step.operator_after))
+}
+
+/// As in `JOB; s=$?; curl URL/import.php || s=$?; exit $s`. Its author wants its failure to count.
+fn is_further_work(script: &[AndOr<'_>], command: &[ShellStep], at: usize) -> bool {
+    let request = &command[at];
+    (request.arguments().any(names_file) || has_only_requests(command))
+        && failure_counts(script, &request.words, Rounds::All)
 }
 
 fn is_first_work(command: &[ShellStep], at: usize) -> bool {

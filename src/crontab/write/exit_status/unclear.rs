@@ -76,6 +76,26 @@ pub(super) fn tests_before_program(commands: &[AndOr<'_>]) -> bool {
     conditional.any(|command| !only_report(&command.pipelines))
 }
 
+/// Returns whether the commands after a job tell one of its failures from the others, as in `[ $? = 24 ]`
+/// and `case $? in 0|24)`.
+pub(super) fn single_out_status<'t>(commands: impl Iterator<Item = &'t [ShellToken]>) -> bool {
+    let words = Vec::from_iter(commands.flatten().map(|word| &*word.text));
+    let is_special = |word: &str| word.parse::<u8>().is_ok_and(|status| status > 1);
+    let is_variable = |word: &str| word.starts_with('$') && !word.starts_with("$(");
+    let has_case = words.contains(&"case");
+    let is_comparison = |words: &[&str]| match *words {
+        [variable, "-le" | "-gt", "1"] => is_variable(variable),
+        [
+            variable,
+            "=" | "==" | "!=" | "-eq" | "-ne" | "-lt" | "-le" | "-gt" | "-ge",
+            status,
+        ] => is_variable(variable) && is_special(status),
+        [_, pattern, ")" | "|"] => has_case && is_special(pattern),
+        _ => false,
+    };
+    words.iter().any(|word| word.contains("$?")) && words.windows(3).any(is_comparison)
+}
+
 pub(super) fn is_conditional(command: &AndOr<'_>) -> bool {
     steps(command.tokens).iter().any(is_test) || command.tokens[0].text == "case"
 }

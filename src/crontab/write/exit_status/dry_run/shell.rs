@@ -70,7 +70,8 @@ pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
 }
 
 impl Shell {
-    /// The play goes straight to the job, whatever would have to be true for it to run.
+    /// The play goes straight to the job, whatever would have to be true for it to run. It only makes the
+    /// assignments on its way.
     fn is_before_job(&self) -> bool {
         self.calls == 0
     }
@@ -96,7 +97,7 @@ impl Shell {
             }
             for (at, pipeline) in and_or.pipelines.iter().enumerate() {
                 let runs = if self.is_before_job() {
-                    self.has_job(pipeline.tokens)
+                    self.has_job(pipeline.tokens) || (at == 0 && is_only_assignment(pipeline))
                 } else {
                     at == 0 || pipeline.runs_on_failure != self.has_succeeded()
                 };
@@ -284,6 +285,10 @@ impl Shell {
             unknown || !(is_test(step) || is_variable || self.is_in_condition)
         })
     }
+}
+
+fn is_only_assignment(pipeline: &Pipeline<'_>) -> bool {
+    pipeline.tokens.iter().all(ShellToken::is_assignment)
 }
 
 /// The parser takes `(( … ))` for a subshell within a subshell.

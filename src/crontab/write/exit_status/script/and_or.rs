@@ -7,7 +7,7 @@ use super::super::dry_run::Rounds;
 use super::super::exit::{TESTS, is_exit, is_exit_with_chosen_status};
 use super::super::hook;
 use super::super::names::{first_program, name_of_last_status, name_of_work};
-use super::super::unclear::{logs_ping, may_do_work, may_handle_check};
+use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out_status};
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
@@ -122,6 +122,9 @@ impl Script<'_, '_> {
         }
         let by = name_of_last_status(&handling);
         self.found(Cause::Handled { job, by });
+        if single_out_status(parts.handlers.iter().map(|it| it.tokens)) {
+            self.give_up(Obstacle::SpecialStatus);
+        }
         // In `JOB || HANDLER && MORE`, MORE also follows a success.
         let has_more = !parts.handlers.iter().all(|it| it.runs_on_failure);
         // In `{ JOB || failed=1; } | logger; exit $failed`, the variable is lost, but may still set the status.

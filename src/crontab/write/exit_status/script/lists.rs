@@ -10,7 +10,9 @@ use super::super::settled::{
     exits, has_assignment_for_failure, ignores_all_failures, sections, sets_status_itself,
     uses_any_variable,
 };
-use super::super::unclear::{is_clearly_the_job, is_conditional, tests_before_program};
+use super::super::unclear::{
+    is_clearly_the_job, is_conditional, single_out_status, tests_before_program,
+};
 use super::{Position, Script};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
@@ -87,6 +89,9 @@ impl Script<'_, '_> {
             return;
         };
         self.found(cause);
+        if single_out_status(later.iter().map(|it| it.tokens)) {
+            self.give_up(Obstacle::SpecialStatus);
+        }
         // An `exit` would come before the one that returns the job's status.
         if list[main..].iter().any(exits)
             || self.has_errexit
