@@ -103,33 +103,37 @@ mod tests {
         case $e in 0) ;; *) false;; esac
         if [ $e != 0 ]; then other; exit $?; fi";
 
-    fn succeeds_in_a_real_shell(script: &str, status_of_job: u8) -> bool {
-        let functions = format!("job() {{ return {status_of_job}; }}; other() {{ :; }}");
-        let mut shell = Command::new("sh");
-        shell.arg("-c").arg(format!("{functions}; e=0; {script}"));
-        shell.status().expect("a shell").success()
+    /// Returns the status that each script has in a real shell.
+    fn real_statuses(scripts: &[String], status_of_job: u8) -> Vec<String> {
+        let mut all = vec![format!(
+            "job() {{ return {status_of_job}; }}; other() {{ :; }}"
+        )];
+        all.extend(scripts.iter().map(|it| format!("(e=0; {it}); echo $?")));
+        #[expect(clippy::disallowed_methods, reason = "the test needs a shell")]
+        let output = Command::new("sh").arg("-c").arg(all.join("\n")).output();
+        let text = String::from_utf8(output.expect("a shell").stdout).expect("numbers");
+        Vec::from_iter(text.lines().map(str::to_owned))
     }
 
     #[test]
     fn a_dry_run_agrees_with_a_real_shell() {
-        let lines = |text: &'static str| Vec::from_iter(text.trim().lines().map(str::trim));
-        let (beginnings, later) = (lines(BEGINNINGS), lines(LATER_COMMANDS));
-        let pairs = later
-            .iter()
-            .flat_map(|one| later.iter().map(move |other| (one, other)));
-        for ((second, third), first) in pairs.zip(beginnings.iter().cycle()) {
-            let script = format!("{first}; {second}; {third}");
-            let tokens = tokens(&script).expect("tokens");
+        let lines = |text: &'static str| text.trim().lines().map(str::trim);
+        let mut beginnings = lines(BEGINNINGS).cycle();
+        let mut scripts = Vec::new();
+        for second in lines(LATER_COMMANDS) {
+            for (third, first) in lines(LATER_COMMANDS).zip(&mut beginnings) {
+                scripts.push(format!("{first}; {second}; {third}"));
+            }
+        }
+        assert_eq!(real_statuses(&scripts, 0), vec!["0"; scripts.len()]);
+        let after_failure = real_statuses(&scripts, 1);
+        for (at, script) in scripts.iter().enumerate() {
+            let tokens = tokens(script).expect("tokens");
             let commands = parse(&tokens).expect("a list");
-            let job = tokens
-                .iter()
-                .position(|it| ["!", "job"].contains(&&*it.text));
-            assert!(succeeds_in_a_real_shell(&script, 0), "{script}");
-            assert_eq!(
-                failure_counts(&commands, &tokens[job.expect("a job")..], Rounds::All),
-                !succeeds_in_a_real_shell(&script, 1),
-                "{script}"
-            );
+            let is_job = |word: &ShellToken| ["!", "job"].contains(&&*word.text);
+            let job = &tokens[tokens.iter().position(is_job).expect("a job")..];
+            let counts = failure_counts(&commands, job, Rounds::All);
+            assert_eq!(counts, after_failure[at] != "0", "{script}");
         }
     }
 }
