@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use self::witness::{User, Witness};
+use self::witness::{User, Verdict, Witness};
 use crate::compat::hosts::Store;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::outcome::status;
@@ -41,8 +41,7 @@ pub(crate) struct Table {
 /// A pair of users, and what all of its rounds have shown.
 struct Cell {
     users: [User; 2],
-    grants: AtomicUsize,
-    violations: Mutex<Vec<String>>,
+    verdict: Mutex<Verdict>,
 }
 
 impl Table {
@@ -104,19 +103,26 @@ impl Table {
             await_whole_table();
         });
 
-        let grants = |cell: &Cell| cell.grants.load(Ordering::Relaxed);
-        let violations: Vec<_> = cells.iter().flat_map(Cell::violations).collect();
+        let (number_of_cells, mut total, mut idle) = (cells.len(), Verdict::default(), Vec::new());
+        for Cell { users, verdict } in cells {
+            let mut verdict = verdict.into_inner().expect("no panic");
+            for text in &mut verdict.violations {
+                *text = format!("{users:?}: {text}");
+            }
+            idle.extend((verdict.grants == 0).then_some(users));
+            total.add(&verdict);
+        }
         soak::report(&format!(
-            "\n{condition}: {} cells, {} grants, {} violations, {} s",
-            cells.len(),
-            cells.iter().map(grants).sum::<usize>(),
-            violations.len(),
+            "\n{condition}: {number_of_cells} cells, {} grants, {} successes not recorded in time, \
+             {} violations, {} s",
+            total.grants,
+            total.unrecorded,
+            total.violations.len(),
             began.elapsed().as_secs()
         ));
+        let violations = total.violations;
         assert_promise!(violations.is_empty(), "{}", violations.join("\n"));
-        for cell in &cells {
-            assert!(grants(cell) > 0, "no job of {:?} ran", cell.users);
-        }
+        assert!(idle.is_empty(), "no job of {idle:?} ran");
     }
 
     /// Lets two users of each kind compete for a new key.
@@ -144,10 +150,8 @@ impl Table {
         // See "Many readers or one writer" in docs/pipelines.md.
         let is_exempt =
             cell.users == [User::Shared, User::Slots] && self.urls[0].starts_with("mysql:");
-        let (grants, violations) = witness.judge(!is_exempt);
-        cell.grants.fetch_add(grants, Ordering::Relaxed);
-        let mut known = cell.violations.lock().expect("no panic");
-        known.extend(violations);
+        let verdict = witness.judge(!is_exempt);
+        cell.verdict.lock().expect("no panic").add(&verdict);
     }
 }
 
@@ -155,15 +159,8 @@ impl Cell {
     fn new(users: [User; 2]) -> Self {
         Self {
             users,
-            grants: AtomicUsize::new(0),
-            violations: Mutex::default(),
+            verdict: Mutex::default(),
         }
-    }
-
-    fn violations(&self) -> Vec<String> {
-        let all = self.violations.lock().expect("no panic");
-        let named = all.iter().map(|text| format!("{:?}: {text}", self.users));
-        named.collect()
     }
 }
 
@@ -188,7 +185,7 @@ fn run(url: &str, key: &str, user: User, witness: &Witness) {
         "{code}: {}",
         output.stderr_text()
     );
-    witness.note_status(call, code);
+    witness.note_end(call, code, &output.stderr_text());
 }
 
 fn block(url: &str, key: &str, witness: &Witness) {

@@ -35,18 +35,44 @@ impl User {
 }
 
 /// One call of `dblock run`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Call {
     user: User,
     /// The number that it gives to `--order`.
     number: u32,
     status: Option<i32>,
+    stderr: String,
+}
+
+impl Call {
+    /// A store that is away for a whole TTL cannot record a success, and dblock then says so: see
+    /// `--once` in docs/pipelines.md.
+    fn has_warned_of_repetition(&self) -> bool {
+        self.stderr.contains("so another host may repeat the job")
+    }
 }
 
 /// A job that has begun.
-struct Job {
-    call: Call,
+struct Job<'c> {
+    call: &'c Call,
     token: u64,
+}
+
+/// What the log of one key shows.
+#[derive(Default)]
+pub(super) struct Verdict {
+    pub grants: usize,
+    /// The successes that the store could not record in time.
+    pub unrecorded: usize,
+    pub violations: Vec<String>,
+}
+
+impl Verdict {
+    pub(super) fn add(&mut self, other: &Self) {
+        self.grants += other.grants;
+        self.unrecorded += other.unrecorded;
+        self.violations.extend_from_slice(&other.violations);
+    }
 }
 
 /// Keeps a log in which the test and the jobs each append a line. A call is known by its position.
@@ -71,6 +97,7 @@ impl Witness {
             user,
             number,
             status: None,
+            stderr: String::new(),
         });
         calls.len() - 1
     }
@@ -87,8 +114,10 @@ impl Witness {
         )
     }
 
-    pub(super) fn note_status(&self, call: usize, status: i32) {
-        self.calls.lock().expect("no panic")[call].status = Some(status);
+    pub(super) fn note_end(&self, call: usize, status: i32, stderr: &str) {
+        let call = &mut self.calls.lock().expect("no panic")[call];
+        call.status = Some(status);
+        stderr.clone_into(&mut call.stderr);
     }
 
     /// Notes that the key is blocked as long as `pause` takes.
@@ -105,15 +134,14 @@ impl Witness {
         written.expect("a log");
     }
 
-    /// Returns the number of jobs, and the promises that they have broken.
-    pub(super) fn judge(self, checks_tokens: bool) -> (usize, Vec<String>) {
+    pub(super) fn judge(self, checks_tokens: bool) -> Verdict {
         let calls = self.calls.into_inner().expect("no panic");
         let log = fs::read_to_string(self.files.path().join("log")).expect("a log");
         let (mut jobs, mut violations) = (Vec::new(), Vec::new());
         // A block does not stop a run that was granted before it, and may begin a little later.
         let mut called_during_block: Option<Vec<&str>> = None;
         for line in log.lines() {
-            let call_at = |position: &str| calls[position.parse::<usize>().expect("a position")];
+            let call_at = |position: &str| &calls[position.parse::<usize>().expect("a position")];
             match line.split(' ').collect::<Vec<_>>()[..] {
                 ["blocked"] => called_during_block = Some(Vec::new()),
                 ["unblocking"] => called_during_block = None,
@@ -136,11 +164,21 @@ impl Witness {
                 _ => panic!("nobody logs this: {line}"),
             }
         }
-        (jobs.len(), violations)
+        // A violation may be too rare to be seen twice, so it comes with all that is known.
+        if let Some(last) = violations.last_mut() {
+            let calls = Vec::from_iter(calls.iter().enumerate().map(|it| format!("{it:?}")));
+            *last = format!("{last}\n{log}{}", calls.join("\n"));
+        }
+        let unrecorded = calls.iter().filter(|it| it.has_warned_of_repetition());
+        Verdict {
+            grants: jobs.len(),
+            unrecorded: unrecorded.count(),
+            violations,
+        }
     }
 }
 
-impl Job {
+impl Job<'_> {
     fn wrong_company(&self, company: &[User]) -> Option<String> {
         let user = self.call.user;
         let is_crowded = user == User::Slots && company.len() >= SLOTS;
@@ -151,7 +189,9 @@ impl Job {
     fn wrong_order(&self, earlier: &Self, checks_tokens: bool) -> Option<String> {
         let (call, before) = (self.call, earlier.call);
         match (before.user, call.user) {
-            (User::Once, User::Once) if before.status == Some(0) => {
+            (User::Once, User::Once)
+                if before.status == Some(0) && !before.has_warned_of_repetition() =>
+            {
                 Some("--once ran after a success".to_owned())
             }
             (User::Order, User::Order) if call.number < before.number => Some(format!(
