@@ -107,7 +107,7 @@ impl Acquisition {
                 self.end(Refusal::Skipped(skip_reason, holders), now)
             }
             (None, _) if polls && !self.is_over(now) => self.stand_by(&schedule, holders, now),
-            (None, _) => {
+            (None | Some(Pending::Attempt(_)), _) => {
                 self.check_ins.allow_attempts();
                 // These successes are for earlier due times, and so no obstacle.
                 for success in holders.iter().filter(|row| row.state == State::Done) {
@@ -115,7 +115,6 @@ impl Acquisition {
                 }
                 self.acquire(None, now)
             }
-            (Some(Pending::Attempt(slot)), _) => self.acquire(slot, now),
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
                 let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, Vec::new()));
                 self.use_grant_unless(refusal, grant, sent, now)

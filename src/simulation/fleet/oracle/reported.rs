@@ -46,7 +46,8 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
     let end_of_grace = due.at + due.grace + MINUTE;
     // jobs.md: after a declaration, "the job does not become overdue at its old time". The grace of a failed
     // run then counts from the nearest new time.
-    let is_moved = truth.has_edit_in(due.at..end_of_grace);
+    let is_moved = truth.has_edit_in(due.at..end_of_grace)
+        && (truth.commands("crontab")).any(|it| (due.at..end_of_grace).contains(&it.at));
     let within_grace = due.at..end_of_grace + if is_moved { truth.job.period / 2 } else { 0 };
     let has_timely_success = truth.successes().any(|run| {
         within_grace.contains(&run.life.start.min(run.due.max(due.at))) && run.life.start >= due.at
