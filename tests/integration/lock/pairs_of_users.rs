@@ -147,10 +147,7 @@ impl Table {
                 });
             }
         });
-        // See "Many readers or one writer" in docs/pipelines.md.
-        let is_exempt =
-            cell.users == [User::Shared, User::Slots] && self.urls[0].starts_with("mysql:");
-        let verdict = witness.judge(!is_exempt);
+        let verdict = witness.judge(self.urls[0].starts_with("mysql:"));
         cell.verdict.lock().expect("no panic").add(&verdict);
     }
 }

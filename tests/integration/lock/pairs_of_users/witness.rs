@@ -56,6 +56,7 @@ impl Call {
 struct Job<'c> {
     call: &'c Call,
     token: u64,
+    slot: u16,
 }
 
 /// What the log of one key shows.
@@ -109,7 +110,7 @@ impl Witness {
             "cd '{}' || exit 1; : >job.$$.{call}; living=; \
              for job in job.*; do job=${{job#job.}}; \
              kill -0 ${{job%.*}} 2>/dev/null && living=\"$living ${{job#*.}}\"; done; \
-             echo began {call} $DBLOCK_TOKEN $living >>log; exec sleep 0.05",
+             echo began {call} $DBLOCK_TOKEN $DBLOCK_SLOT $living >>log; exec sleep 0.05",
             self.files.path().display()
         )
     }
@@ -134,7 +135,7 @@ impl Witness {
         written.expect("a log");
     }
 
-    pub(super) fn judge(self, checks_tokens: bool) -> Verdict {
+    pub(super) fn judge(self, is_mysql: bool) -> Verdict {
         let calls = self.calls.into_inner().expect("no panic");
         let log = fs::read_to_string(self.files.path().join("log")).expect("a log");
         let (mut jobs, mut violations) = (Vec::new(), Vec::new());
@@ -146,10 +147,11 @@ impl Witness {
                 ["blocked"] => called_during_block = Some(Vec::new()),
                 ["unblocking"] => called_during_block = None,
                 ["called", id] => called_during_block.iter_mut().for_each(|it| it.push(id)),
-                ["began", id, token, ref living @ ..] => {
+                ["began", id, token, slot, ref living @ ..] => {
                     let job = Job {
                         call: call_at(id),
                         token: token.parse().expect("a token"),
+                        slot: slot.parse().expect("a slot"),
                     };
                     if called_during_block.iter().flatten().any(|it| *it == id) {
                         violations.push(format!("{:?} ran during a block", job.call.user));
@@ -157,7 +159,7 @@ impl Witness {
                     let others = living.iter().filter(|other| **other != id);
                     let company: Vec<_> = others.map(|other| call_at(other).user).collect();
                     violations.extend(job.wrong_company(&company));
-                    let wrong = |earlier| job.wrong_order(earlier, checks_tokens);
+                    let wrong = |earlier| job.wrong_order(earlier, is_mysql);
                     violations.extend(jobs.iter().find_map(wrong));
                     jobs.push(job);
                 }
@@ -186,7 +188,7 @@ impl Job<'_> {
         (is_crowded || is_mixed).then(|| format!("overlap: {user:?} ran beside {company:?}"))
     }
 
-    fn wrong_order(&self, earlier: &Self, checks_tokens: bool) -> Option<String> {
+    fn wrong_order(&self, earlier: &Self, is_mysql: bool) -> Option<String> {
         let (call, before) = (self.call, earlier.call);
         match (before.user, call.user) {
             (User::Once, User::Once)
@@ -199,7 +201,10 @@ impl Job<'_> {
                 call.number, before.number
             )),
             (first, second) if !first.may_run_beside(second) => {
-                let has_fallen = checks_tokens && self.token <= earlier.token;
+                // Such a grant has no row in common with the others: see `--slots` in docs/fencing.md.
+                let has_own_row = |job: &Self| job.call.user == User::Slots && job.slot > 0;
+                let is_exempt = is_mysql && (has_own_row(self) || has_own_row(earlier));
+                let has_fallen = !is_exempt && self.token <= earlier.token;
                 has_fallen.then(|| format!("token {} after {}", self.token, earlier.token))
             }
             _ => None,
