@@ -72,6 +72,9 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::Handled { job, by } => {
             format!("if {job} fails, dblock sees the exit status of {by}, {HIDDEN}")
         }
+        Cause::Hidden { job } => {
+            format!("the exit status of the command is 0 even if {job} fails, {HIDDEN}")
+        }
         Cause::Loop { job } => {
             format!("dblock sees the exit status of {job} only in the loop's last round, {HIDDEN}")
         }
@@ -186,7 +189,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 fn remedy_in_outline(cause: &Cause) -> String {
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
-            return "a request that does any work has to stay where it is, and curl then needs --fail; \
+            return "a request that does any work has to stay where it is, with --fail if it is curl's; \
                     for a mere ping, keep the key, and move the request to --on-success once every \
                     host has dblock 0.2.4 or newer"
                 .to_owned();
@@ -216,6 +219,7 @@ fn remedy_in_outline(cause: &Cause) -> String {
         Cause::Handled { job, .. } => (job, "JOB || { s=$?; …; exit $s; }"),
         Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), KEEP_STATUS),
         Cause::Replaced { job, .. }
+        | Cause::Hidden { job }
         | Cause::Background { job }
         | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS),
     };

@@ -9,6 +9,7 @@ mod context;
 mod curl;
 mod dry_run;
 mod exit;
+mod hidden_failure;
 mod hook;
 mod http_error;
 mod later;

@@ -7,6 +7,8 @@ pub(in crate::crontab) enum Cause {
     Replaced { job: String, by: String },
     /// The same after `||`. That is right if the first command is only a check.
     Handled { job: String, by: String },
+    /// A dry run succeeds although the job fails, and none of the other causes explains that.
+    Hidden { job: String },
     /// A loop has the status of its last round.
     Loop { job: String },
     /// A loop keeps the status in a variable, but its shell ends without using that.

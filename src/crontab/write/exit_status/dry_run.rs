@@ -1,20 +1,17 @@
-//! Finds out whether a script acts on its job's failure, by playing it through from the job on.
+//! Finds out whether a script acts on its job's failure, by playing it through.
 //!
 //! A script can keep a status in too many ways to recognize each of them. So this compares a run in which
 //! the job fails with one in which it succeeds. It starts no program: all others are taken to succeed.
-//! For what it cannot know, it tries several answers.
+//! For a test whose result it cannot know, it tries both answers.
 
 mod arithmetic;
 mod comparison;
 mod shell;
 mod values;
 
-use self::shell::{Premises, play};
+use self::shell::{End, Premises, play};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::syntax::AndOr;
-
-/// What the script's variables may hold before it assigns them. `None` is any other text.
-const INITIAL_VALUES: [Option<&str>; 4] = [Some("0"), Some(""), Some("1"), None];
+use crate::crontab::read::syntax::{AndOr, span_of};
 
 /// The statuses with which the job fails. The second is for `[ $? -le 1 ]`, and has no meaning that a script
 /// might single out.
@@ -31,27 +28,58 @@ pub(super) enum Rounds {
 /// Returns whether the failure of the pipeline at the beginning of `job` decides the status of its shell. That
 /// is the shell of the whole `script`, unless the job stands in parentheses or in a pipe.
 pub(super) fn failure_counts(script: &[AndOr<'_>], job: &[ShellToken], rounds: Rounds) -> bool {
-    let mut words = script.iter().flat_map(|command| command.tokens);
-    let has_variables = words.any(ShellToken::is_assignment);
-    let initial_values: &[_] = if has_variables {
-        &INITIAL_VALUES
-    } else {
-        &[None]
-    };
-    initial_values.iter().any(|&initial_value| {
-        let results = [true, false].map(|unknown_tests_pass| {
-            let premises = Premises {
-                job_start: job[0].span.start,
-                failure: 0,
-                failing_calls: 0,
-                initial_value,
-                unknown_tests_pass,
-            };
-            compare_runs(script, premises, rounds)
-        });
-        // It must not depend on luck, as in `if [ $? != 0 ]; then [ -s LOG ] && mail ops <LOG; fi`.
-        results.contains(&Some(true)) && !results.contains(&Some(false))
+    counts_at(End::ShellOfJob, script, job, rounds)
+}
+
+/// The same for the status right after a `list` of the script that has the job.
+pub(super) fn failure_counts_after(
+    list: &[AndOr<'_>],
+    script: &[AndOr<'_>],
+    job: &[ShellToken],
+) -> bool {
+    list.last().is_some_and(|last| {
+        let end = End::Command(span_of(last.tokens).end);
+        counts_at(end, script, job, Rounds::All)
     })
+}
+
+/// Returns whether the whole script succeeds after the job's failure, with no sign that this is meant.
+pub(super) fn failure_is_hidden(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    let results = good_runs(End::Script, job).map(|without_failure| {
+        let good_run = play(script, without_failure);
+        let hides = |failure| {
+            let bad_run = play(script, without_failure.failing(failure, usize::MAX));
+            // A check decides about other work. If it leaves the script, it does so without a variable.
+            let may_be_check = bad_run.work != good_run.work
+                && (bad_run.exit_with_variable.is_none()
+                    || bad_run.exit_with_variable == good_run.exit_with_variable);
+            let is_meant =
+                bad_run.chosen_exit.is_some() || bad_run.calls_of_true > good_run.calls_of_true;
+            bad_run.status == 0 && !is_meant && !may_be_check
+        };
+        (good_run.status == 0 && good_run.calls > 0).then(|| FAILURES.into_iter().all(hides))
+    });
+    is_certain(results)
+}
+
+fn counts_at(end: End, script: &[AndOr<'_>], job: &[ShellToken], rounds: Rounds) -> bool {
+    is_certain(good_runs(end, job).map(|premises| compare_runs(script, premises, rounds)))
+}
+
+/// Returns the premises of two runs without a failure, one for each answer of the unknown tests.
+fn good_runs(end: End, job: &[ShellToken]) -> [Premises; 2] {
+    [true, false].map(|unknown_tests_pass| Premises {
+        job_start: job[0].span.start,
+        end,
+        failure: 0,
+        failing_calls: 0,
+        unknown_tests_pass,
+    })
+}
+
+/// A result must not depend on luck, as in `if [ $? != 0 ]; then [ -s LOG ] && mail ops <LOG; fi`.
+fn is_certain(results: [Option<bool>; 2]) -> bool {
+    results.contains(&Some(true)) && !results.contains(&Some(false))
 }
 
 /// Returns whether a failure counts, or `None` if these premises make even a good run fail.
@@ -63,12 +91,7 @@ fn compare_runs(script: &[AndOr<'_>], without_failure: Premises, rounds: Rounds)
         _ => usize::MAX,
     };
     let counts = FAILURES.into_iter().any(|failure| {
-        let premises = Premises {
-            failure,
-            failing_calls,
-            ..without_failure
-        };
-        let bad_run = play(script, premises);
+        let bad_run = play(script, without_failure.failing(failure, failing_calls));
         let has_own_exit =
             bad_run.chosen_exit.is_some() && bad_run.chosen_exit != good_run.chosen_exit;
         has_own_exit || (good_run.status == 0 && bad_run.status != 0)
@@ -85,10 +108,13 @@ mod tests {
 
     const BEGINNINGS: &str = "
         job; e=$?
-        job || e=1
-        { job || e=$((e + 2)); } 2>&1
-        if ! job; then e=1; fi
-        for d in a b; do job || e=$?; done";
+        e=0; job || e=1
+        e=0; job && e=0
+        cd / && export e=1 && job && e=0
+        e=0; { job || e=$((e + 2)); } 2>&1
+        e=0; if ! job; then e=1; fi
+        job; if [ $? = 0 ]; then other; e=$?; else other; fi
+        e=0; for d in a b; do job || e=$?; done";
 
     const LATER_COMMANDS: &str = "
         other
@@ -108,7 +134,7 @@ mod tests {
         let mut all = vec![format!(
             "job() {{ return {status_of_job}; }}; other() {{ :; }}"
         )];
-        all.extend(scripts.iter().map(|it| format!("(e=0; {it}); echo $?")));
+        all.extend(scripts.iter().map(|it| format!("({it}); echo $?")));
         #[expect(clippy::disallowed_methods, reason = "the test needs a shell")]
         let output = Command::new("sh").arg("-c").arg(all.join("\n")).output();
         let text = String::from_utf8(output.expect("a shell").stdout).expect("numbers");

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::dry_run::{Rounds, failure_counts};
+use super::dry_run::failure_counts_after;
 use super::exit::is_exit;
 use super::main_program::{is_work, main_pipeline, position_of_reported_job, reads_status};
 use crate::crontab::judge::roles::Role;
@@ -12,14 +12,15 @@ use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// Splits a list after each `exit` that settles the status of what precedes it, if more work follows. The one
 /// in `CHECK || exit 0; JOB` does. The one in `JOB; cd DIR || exit 1; JOB2` says nothing about JOB.
-pub(super) fn sections(list: &[AndOr<'_>]) -> Vec<Range<usize>> {
+pub(super) fn sections(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> Vec<Range<usize>> {
     let last_work = list.iter().rposition(is_work);
     let mut sections = Vec::new();
     let mut start = 0;
     for at in (0..last_work.unwrap_or(0)).filter(|at| exits(&list[*at])) {
         let section = &list[start..=at];
-        let is_settled = position_of_reported_job(section)
-            .is_none_or(|main| main + 1 == section.len() || sets_status_itself(&section[main..]));
+        let is_settled = position_of_reported_job(section).is_none_or(|main| {
+            main + 1 == section.len() || sets_status_itself(&section[main..], script)
+        });
         if is_settled {
             sections.push(start..at + 1);
             start = at + 1;
@@ -75,8 +76,9 @@ pub(super) fn ignores_failure_at(list: &[AndOr<'_>], offset: usize) -> bool {
     is_ignored_within || enclosing.ignores_failure() || ends_in_true(list)
 }
 
-/// Returns whether a list that begins with the job decides by itself what becomes of the job's status.
-pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
+/// Returns whether a list that begins with the job decides by itself what becomes of the job's status. The
+/// whole `script` shows what its variables hold at that point.
+pub(super) fn sets_status_itself(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> bool {
     let [job, later @ ..] = list else {
         return false;
     };
@@ -87,10 +89,10 @@ pub(super) fn sets_status_itself(list: &[AndOr<'_>]) -> bool {
                 .get(1)
                 .is_some_and(|word| word.kind == TokenKind::Literal)
     };
-    exits_on_failure(job)
+    exits_on_failure(job, script)
         || (later.first().is_some_and(is_only_exit) && !has_assignment_for_failure(job))
         || later.last().is_some_and(exits_with_number)
-        || (uses_any_variable(later) && keeps_status(list))
+        || (uses_any_variable(later) && keeps_status(list, script))
 }
 
 /// Commands without a variable know nothing of an earlier status, so they need not be played through.
@@ -100,7 +102,7 @@ pub(super) fn uses_any_variable(commands: &[AndOr<'_>]) -> bool {
 
 /// Returns whether a list that begins with the job fails if that does. What goes wrong within the job is
 /// judged elsewhere, so it may show its failure by its own status, or in a variable.
-fn keeps_status(list: &[AndOr<'_>]) -> bool {
+fn keeps_status(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> bool {
     let job = &list[0];
     // In `rm -f old; rsync …; s=$?`, the `$?` shows that the main program was a wrong guess.
     let may_be_job =
@@ -113,7 +115,7 @@ fn keeps_status(list: &[AndOr<'_>]) -> bool {
         other_job.and_then(|pair| pair[0].pipelines.last()),
     ];
     (failures.into_iter().flatten())
-        .any(|failure| failure_counts(list, failure.tokens, Rounds::All))
+        .any(|failure| failure_counts_after(list, script, failure.tokens))
 }
 
 /// Returns all that follows the first `||`, even within a group or a loop.
@@ -128,7 +130,7 @@ pub(super) fn has_assignment_for_failure(job: &AndOr<'_>) -> bool {
     commands.any(|command| matches!(split_reserved(command).1, [word] if word.is_assignment()))
 }
 
-fn exits_on_failure(job: &AndOr<'_>) -> bool {
+fn exits_on_failure(job: &AndOr<'_>, script: &[AndOr<'_>]) -> bool {
     let parts = job.parts();
     let mut commands = parts.work.iter().filter_map(|it| match &it.commands[..] {
         [only] => Some(only),
@@ -136,7 +138,7 @@ fn exits_on_failure(job: &AndOr<'_>) -> bool {
     });
     let is_left = |list: &[AndOr<'_>]| {
         let main = position_of_reported_job(list);
-        list.iter().any(exits) && main.is_some_and(|main| sets_status_itself(&list[main..]))
+        list.iter().any(exits) && main.is_some_and(|main| sets_status_itself(&list[main..], script))
     };
     parts.handlers.iter().any(pipeline_exits)
         || commands.any(|command| match &command.kind {

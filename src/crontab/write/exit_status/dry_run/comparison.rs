@@ -15,13 +15,19 @@ pub(super) fn result_of_comparison(
     unknown: bool,
 ) -> Option<bool> {
     // An `&&` or `||` splits `[[ … ]]` into two commands, which together mean the same. A `>` is no redirection there.
-    let words = match command.iter().position(|word| word.text == "]]") {
+    let end = command.iter().position(|word| word.text == "]]");
+    let words = match end {
         Some(end) => &command[..end],
         None if step.is_one_of(TESTS) => &step.words[1..],
         None => return None,
     };
     let operands = (words.iter()).filter(|word| !is_among(r"[[ ] ( ) \( \)", &word.text));
-    let values = Vec::from_iter(operands.map(|word| variables.value_of(word)));
+    let values = Vec::from_iter(operands.filter_map(|word| {
+        let value = variables.value_of(word);
+        // Without quotes, an empty variable is no word at all, except within `[[ … ]]`.
+        let has_quotes = word.span.len() > word.text.len();
+        (has_quotes || end.is_some() || value.as_deref() != Some("")).then_some(value)
+    }));
     let texts = Vec::from_iter(values.iter().map(Option::as_deref));
     let mut alternatives = texts.split(|word| *word == Some("-o"));
     Some(alternatives.any(|alternative| {
@@ -32,6 +38,12 @@ pub(super) fn result_of_comparison(
 
 fn compare(words: &[Option<&str>]) -> Option<bool> {
     match *words {
+        // The latter is a syntax error, as in `[ $unset != 0 ]`.
+        []
+        | [
+            Some("=" | "!=" | "-eq" | "-ne" | "-gt" | "-ge" | "-lt" | "-le"),
+            _,
+        ] => Some(false),
         [Some("!"), ref rest @ ..] if rest.len() <= 3 => compare(rest).map(|holds| !holds),
         [text] | [Some("-n"), text] => Some(!text?.is_empty()),
         [Some("-z"), text] => Some(text?.is_empty()),

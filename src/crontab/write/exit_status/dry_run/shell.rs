@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
+use super::super::conditions::may_be_job;
 use super::comparison::{matches_pattern, result_of_comparison};
 use super::values::{Variables, expression_in};
 use crate::crontab::judge::doubts::is_test;
@@ -12,24 +13,50 @@ use crate::crontab::read::syntax::{AndOr, Branch, Command, CommandKind, Pipeline
 /// Two are enough to show whether a round undoes what the one before it has noted.
 const ROUNDS: usize = 2;
 
+/// How far a script is played.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum End {
+    /// Through the command that ends at this offset, in a list that has the job.
+    Command(usize),
+    /// To the end of the script, or of the parentheses or the part of a pipe that the job stands in.
+    ShellOfJob,
+    Script,
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct Premises {
     /// Where the job's pipeline begins in the script.
     pub job_start: usize,
+    pub end: End,
     /// The status of the job in its first `failing_calls` calls. Later ones succeed.
     pub failure: i64,
     pub failing_calls: usize,
-    pub initial_value: Option<&'static str>,
     pub unknown_tests_pass: bool,
 }
 
+impl Premises {
+    pub(super) fn failing(self, failure: i64, failing_calls: usize) -> Self {
+        Self {
+            failure,
+            failing_calls,
+            ..self
+        }
+    }
+}
+
+#[derive(Default)]
 pub(super) struct Outcome {
-    /// That of the job's own shell.
     pub status: i64,
-    /// Where the `exit` stands that has ended that shell, unless it has returned 0 without naming it.
+    /// Where the `exit` stands that has ended the play, unless it has returned 0 without naming it.
     pub chosen_exit: Option<usize>,
+    /// Where it stands, if its status comes from a variable.
+    pub exit_with_variable: Option<usize>,
     /// How often the job was called.
     pub calls: usize,
+    /// How often `true` was called, with which an author ignores a failure.
+    pub calls_of_true: usize,
+    /// Where the commands stand that have run and do more than report, the job included.
+    pub work: Vec<usize>,
 }
 
 /// A jump out of the commands that are being played.
@@ -38,7 +65,7 @@ enum Leave {
     Round,
     Loop,
     Shell,
-    /// The job's own shell has ended, so nothing else matters.
+    /// The play has reached its [`End`].
     Script,
 }
 
@@ -47,33 +74,29 @@ type Flow = ControlFlow<Leave>;
 struct Shell {
     premises: Premises,
     variables: Variables,
-    calls: usize,
-    chosen_exit: Option<usize>,
+    outcome: Outcome,
     is_in_condition: bool,
 }
 
 pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
     let mut shell = Shell {
         premises,
-        variables: Variables::of(script, premises.initial_value),
-        chosen_exit: None,
-        calls: 0,
+        variables: Variables::of(script),
+        outcome: Outcome::default(),
         is_in_condition: false,
     };
     // Whichever way a shell ends, it has the status of its last command.
     _ = shell.list(script);
     Outcome {
         status: shell.variables.last_status,
-        chosen_exit: shell.chosen_exit,
-        calls: shell.calls,
+        ..shell.outcome
     }
 }
 
 impl Shell {
-    /// The play goes straight to the job, whatever would have to be true for it to run. It only makes the
-    /// assignments on its way.
+    /// The play gets to the job, whatever would have to be true for it to run: it takes no jump before that.
     fn is_before_job(&self) -> bool {
-        self.calls == 0
+        self.outcome.calls == 0
     }
 
     fn has_job(&self, tokens: &[ShellToken]) -> bool {
@@ -90,18 +113,23 @@ impl Shell {
     }
 
     fn list(&mut self, list: &[AndOr<'_>]) -> Flow {
+        let is_last = |it: &AndOr<'_>| End::Command(span_of(it.tokens).end) == self.premises.end;
+        let Some(last) = list.iter().position(is_last) else {
+            return self.commands(list);
+        };
+        _ = self.commands(&list[..=last]);
+        Break(Leave::Script)
+    }
+
+    fn commands(&mut self, list: &[AndOr<'_>]) -> Flow {
         for and_or in list {
             if and_or.ampersand.is_some() && !self.has_job(and_or.tokens) {
                 self.end_with(0)?;
                 continue;
             }
             for (at, pipeline) in and_or.pipelines.iter().enumerate() {
-                let runs = if self.is_before_job() {
-                    self.has_job(pipeline.tokens) || (at == 0 && is_only_assignment(pipeline))
-                } else {
-                    at == 0 || pipeline.runs_on_failure != self.has_succeeded()
-                };
-                if runs {
+                let leads_to_job = self.is_before_job() && self.has_job(pipeline.tokens);
+                if at == 0 || leads_to_job || pipeline.runs_on_failure != self.has_succeeded() {
                     self.pipeline(pipeline)?;
                 }
             }
@@ -111,10 +139,11 @@ impl Shell {
 
     fn pipeline(&mut self, pipeline: &Pipeline<'_>) -> Flow {
         if pipeline.tokens[0].span.start == self.premises.job_start {
-            self.calls += 1;
+            self.outcome.calls += 1;
+            self.outcome.work.push(self.premises.job_start);
             // As in `output=$(JOB)`.
             self.variables.assign(&pipeline.tokens[..1]);
-            let fails = self.calls <= self.premises.failing_calls;
+            let fails = self.outcome.calls <= self.premises.failing_calls;
             self.end_with(if fails { self.premises.failure } else { 0 })?;
         } else if let [only] = &pipeline.commands[..] {
             self.command(only)?;
@@ -134,10 +163,13 @@ impl Shell {
     fn subshell(&mut self, tokens: &[ShellToken], play: impl FnOnce(&mut Self) -> Flow) -> Flow {
         let outer = self.variables.clone();
         _ = play(self);
-        if self.has_job(tokens) {
+        if self.has_job(tokens) && self.premises.end != End::Script {
             return Break(Leave::Script);
         }
-        self.chosen_exit = None;
+        // The `exit 0` in `(CHECK || exit 0; JOB)` still says that the failure is meant to be ignored.
+        if !(self.has_job(tokens) && self.has_succeeded()) {
+            self.outcome.chosen_exit = None;
+        }
         let status = std::mem::replace(&mut self.variables, outer).last_status;
         self.end_with(status)
     }
@@ -153,15 +185,20 @@ impl Shell {
             (CommandKind::Subshell(list), _) => self.subshell(command.tokens, |it| it.list(list)),
             (CommandKind::Compound(branches), "if" | "case") => self.choose(command, branches),
             (CommandKind::Compound(branches), keyword) => match branches.first() {
-                Some(only) => self.repeat(only, keyword == "until"),
+                Some(only) => self.repeat(command, only, keyword == "until"),
                 None => self.end_with(0),
             },
         }
     }
 
+    /// Returns whether the job is yet to come in a body of this command, so that the condition of `branch` has no say.
+    fn is_on_way_to_job(&self, command: &Command<'_>, branch: &Branch<'_>) -> bool {
+        self.is_before_job() && self.has_job(command.tokens) && !self.has_job(branch.header)
+    }
+
     fn choose(&mut self, command: &Command<'_>, branches: &[Branch<'_>]) -> Flow {
         for branch in branches {
-            let is_chosen = if self.is_before_job() && !self.has_job(branch.header) {
+            let is_chosen = if self.is_on_way_to_job(command, branch) {
                 branch.body.iter().any(|it| self.has_job(it.tokens))
             } else if command.tokens[0].text == "case" {
                 let subject = self.variables.value_of(&command.tokens[1]);
@@ -180,12 +217,11 @@ impl Shell {
         self.end_with(0)
     }
 
-    fn repeat(&mut self, only: &Branch<'_>, is_until: bool) -> Flow {
+    fn repeat(&mut self, command: &Command<'_>, only: &Branch<'_>, is_until: bool) -> Flow {
         let mut status_of_body = 0;
         for round in 0..ROUNDS {
             self.set_variable_of_loop(only.header, round + 1 == ROUNDS);
-            let is_job_in_body = self.is_before_job() && !self.has_job(only.header);
-            if !is_job_in_body && !only.condition.is_empty() {
+            if !self.is_on_way_to_job(command, only) && !only.condition.is_empty() {
                 // A condition such as `read` has to let the loop go on, or there would be no later round.
                 let usual = std::mem::replace(&mut self.premises.unknown_tests_pass, !is_until);
                 let holds = self.holds(&only.condition)?;
@@ -236,7 +272,11 @@ impl Shell {
     }
 
     fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
-        let step = match &steps(tokens)[..] {
+        let steps = steps(tokens);
+        if (steps.iter()).any(|step| may_be_job(step) && !step.is_one_of("false")) {
+            self.outcome.work.push(tokens[0].span.start);
+        }
+        let step = match &steps[..] {
             [step] if !step.is_one_of("declare export readonly typeset") => step.clone(),
             [] | [_] => {
                 self.variables.assign(tokens);
@@ -248,11 +288,19 @@ impl Shell {
         // As in `ok=false; …; $ok`.
         let program = self.variables.value_of(&step.words[0]);
         let (status, flow) = match program.as_deref().unwrap_or_default() {
+            "exit" | "break" | "continue" if self.is_before_job() => (0, Continue(())),
             "exit" => (self.exit(&step), Break(Leave::Shell)),
             "break" => (0, Break(Leave::Loop)),
             "continue" => (0, Break(Leave::Round)),
+            "unset" => {
+                for name in step.operands() {
+                    self.variables.set(name, Some(String::new()));
+                }
+                (0, Continue(()))
+            }
             "let" => return self.arithmetic_command(&String::from_iter(step.arguments())),
             "true" | ":" => {
+                self.outcome.calls_of_true += usize::from(step.words.len() == 1);
                 // As in `: $((n += 1))`.
                 for expression in step.arguments().filter_map(expression_in) {
                     self.variables.calculate(expression);
@@ -263,6 +311,9 @@ impl Shell {
             _ => ((!self.succeeds(tokens, &step)).into(), Continue(())),
         };
         self.end_with(status)?;
+        if tokens[0].text == "exec" && !self.is_before_job() {
+            return Break(Leave::Shell);
+        }
         flow
     }
 
@@ -274,7 +325,10 @@ impl Shell {
             _ => self.variables.last_status,
         };
         let is_chosen = status != 0 || step.arguments().eq(["0"]);
-        self.chosen_exit = is_chosen.then_some(step.words[0].span.start);
+        let has_variable = step.words.iter().any(ShellToken::has_substitution);
+        let start = step.words[0].span.start;
+        self.outcome.chosen_exit = is_chosen.then_some(start);
+        self.outcome.exit_with_variable = has_variable.then_some(start);
         status
     }
 
@@ -285,10 +339,6 @@ impl Shell {
             unknown || !(is_test(step) || is_variable || self.is_in_condition)
         })
     }
-}
-
-fn is_only_assignment(pipeline: &Pipeline<'_>) -> bool {
-    pipeline.tokens.iter().all(ShellToken::is_assignment)
 }
 
 /// The parser takes `(( … ))` for a subshell within a subshell.

@@ -16,17 +16,17 @@ const LENGTH_MAX: usize = 32;
 
 #[derive(Clone)]
 pub(super) struct Variables {
-    /// All that the script assigns anywhere.
+    /// All that the script assigns anywhere. These are its own, and so are empty until then.
     values: BTreeMap<String, Option<String>>,
     /// `$?`
     pub last_status: i64,
 }
 
 impl Variables {
-    pub(super) fn of(script: &[AndOr<'_>], initial_value: Option<&str>) -> Self {
+    pub(super) fn of(script: &[AndOr<'_>]) -> Self {
         let tokens = script.iter().flat_map(|command| command.tokens);
         let names = tokens.filter_map(assigned_name);
-        let values = names.map(|name| (name.to_owned(), initial_value.map(str::to_owned)));
+        let values = names.map(|name| (name.to_owned(), Some(String::new())));
         Self {
             values: BTreeMap::from_iter(values),
             last_status: 0,

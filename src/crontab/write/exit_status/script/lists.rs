@@ -26,7 +26,7 @@ impl Script<'_, '_> {
         {
             self.job_in_condition(last.tokens, Obstacle::UnclearIntent);
         }
-        for section in sections(list) {
+        for section in sections(list, self.commands) {
             let Some(main) = position_of_reported_job(&list[section.clone()]) else {
                 continue;
             };
@@ -68,7 +68,7 @@ impl Script<'_, '_> {
             }
             return;
         }
-        let is_settled = sets_status_itself(&list[main..])
+        let is_settled = sets_status_itself(&list[main..], self.commands)
             // As in `{ JOB; s=$?; } >LOG; exit $s`.
             || (uses_any_variable(later) && self.failure_counts(main_pipeline(job), Rounds::All))
             // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.

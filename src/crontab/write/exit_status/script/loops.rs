@@ -79,7 +79,7 @@ impl Script<'_, '_> {
     /// Returns whether a `round`, which begins with the job, says by itself what a failure is to mean.
     fn settles_each_round(&self, round: &[AndOr<'_>]) -> bool {
         self.stops_at_failure_of(&round[0])
-            || sets_status_itself(round)
+            || sets_status_itself(round, self.commands)
             || round.last().is_some_and(ignores_all_failures)
     }
 

@@ -3,7 +3,8 @@
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
-use super::super::names::first_program;
+use super::super::hidden_failure::job_with_hidden_failure;
+use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
 use super::super::sourced::position_of_sourced_job;
 use super::{Position, Script};
@@ -92,6 +93,7 @@ impl<'s, 'a> Script<'s, 'a> {
             inner.job_in_condition(report, Obstacle::TooIntricate);
         }
         inner.list(&list, position);
+        inner.look_for_other_hidden_failure();
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
         if needs_pipefail && is_dash && differs_in_bash(text) {
             self.give_up(Obstacle::TooIntricate);
@@ -118,6 +120,19 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
         self.edits.replace(call.script.span.clone(), word);
+    }
+
+    /// The constructs of a script may each look right, and together still lose the status.
+    fn look_for_other_hidden_failure(&mut self) {
+        let is_first = matches!(self.context.cause, None | Some(Cause::Ping { .. }));
+        if is_first
+            && !self.has_errexit
+            && let Some(job) = job_with_hidden_failure(self.commands)
+        {
+            let job = main_program(&job.commands[0]);
+            self.found(Cause::Hidden { job });
+            self.give_up(Obstacle::UnclearIntent);
+        }
     }
 
     /// Turns each `&>FILE` into `>FILE 2>&1`.
