@@ -19,8 +19,9 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
-const KEEP_STATUS: &str =
-    "JOB; s=$?; …; exit $s, with || s=$? after each later command whose failure is to count too";
+const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s, with $s in place of the next $?, and with || s=$? \
+                           after each later command whose failure is to count too";
+const HANDLE_FAILURE: &str = "JOB || { s=$?; …; exit $s; }";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -216,12 +217,24 @@ fn remedy_in_outline(cause: &Cause) -> String {
             return "keep the key, and write \\$ for each $ that the script itself is to replace"
                 .to_owned();
         }
-        Cause::Handled { job, .. } => (job, "JOB || { s=$?; …; exit $s; }"),
-        Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), KEEP_STATUS),
+        Cause::Handled { job, by } if by == "the 'if'" => {
+            (job, format!("{HANDLE_FAILURE} in place of {by}"))
+        }
+        Cause::Handled { job, .. } => (
+            job,
+            format!("{HANDLE_FAILURE}; a check goes before that, as CHECK || exit 0"),
+        ),
+        Cause::Hidden { job } => (
+            job,
+            "JOB; s=$?; …; exit $s, with $s in each test of the job's status, and no other exit after the job"
+                .to_owned(),
+        ),
+        Cause::Replaced { job, by } if job == by => {
+            (&format!("the first {job}"), KEEP_STATUS.to_owned())
+        }
         Cause::Replaced { job, .. }
-        | Cause::Hidden { job }
         | Cause::Background { job }
-        | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS),
+        | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS.to_owned()),
     };
     format!("if {job} is the job, keep the key, and exit with its status: {outline}")
 }

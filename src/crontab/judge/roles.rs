@@ -177,6 +177,12 @@ pub(in crate::crontab) fn reports(step: &ShellStep) -> bool {
     role_of_step(step, false) <= Role::Ping || step.is_one_of(MESSENGERS)
 }
 
+pub(in crate::crontab) fn sends_message(step: &ShellStep) -> bool {
+    step.is_one_of("echo printf")
+        || step.is_one_of(MESSENGERS)
+        || role_of_step(step, false) == Role::Ping
+}
+
 /// Returns whether a command keeps its standard output in a file other than a log.
 pub(in crate::crontab) fn writes_file(tokens: &[ShellToken]) -> bool {
     tokens.windows(2).any(|pair| {

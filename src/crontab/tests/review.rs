@@ -16,6 +16,10 @@ fn review_mentions_each_kind_of_doubt() {
         # dblock: skip\n0 2 * * * OLD x                   => it is under the lock
         0 2 * * * OLD logrotate /etc/logrotate.conf       => its host's logs
         0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => --success-exit 1
+        0 2 * * * OLD /bin/sh -c '/opt/is-primary && curl u' => a test of its own
+        0 2 * * * OLD /bin/sh -c '/opt/a; [ $? = 0 ] && /opt/b' => a test of its own
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || mail ops; exit $s' =>
+        0 2 * * * OLD /bin/sh -c 'if /opt/a; then logger ok; else mail ops; exit 1; fi' =>
         0 2 * * * OLD php artisan schedule:run            => --leftovers leave
         0 2 * * * OLD /opt/careful.sh                     => with pgrep
         PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials

@@ -180,6 +180,11 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
         if JOB; then curl u; else exit 1; fi   =>
         if /opt/is-primary; then JOB; fi       =>
+        if JOB; then rm -f a; else echo no | mail ops; fi => 0 even if job fails
+        if /opt/check; then JOB; else logger standby; exit 0; fi =>
+        JOB; if [ $? != 0 ]; then mail ops; exit $?; fi; /opt/b => with $s in place of the next $?
+        /opt/check && JOB || echo standby      => goes before that, as CHECK || exit 0
+        if ! JOB; then s=$?; exit $s; fi       => in place of the 'if'
         JOB; /opt/other; curl u/$?             => into a script
         JOB; echo $?; exit $?                  => status of echo, not of job
         JOB; [ $? = 0 ] || exit 1; /opt/other  =>
@@ -284,6 +289,20 @@ fn a_status_in_a_variable_is_pointed_out_unless_the_shell_ends_with_it() {
         curl -f u/a; s=$?; curl u/b || s=$?; exit $s => give curl the option --fail
         JOB; s=$?; curl https://a/ping.php; exit $s =>
         JOB; if [ $? -eq 0 ]; then /opt/b; rc=$?; else mail ops; fi; exit $rc => not of job
+        rc=0; JOB && /opt/b; exit $rc          => 0 even if b fails
+        rc=0; pg_dump >d && rsync d b:; exit $rc => 0 even if rsync fails
+        cd /tmp; rc=$?; JOB; exit $rc          => 0 even if job fails
+        rc=0; JOB --mode wait; exit $rc        => 0 even if job fails
+        rc=0; curl -f https://a/cron.php; exit $rc => 0 even if curl fails
+        set -e; rc=0; JOB && logger ok; exit $rc => 0 even if job fails
+        mkdir -p a || exit 1; rc=0; JOB; exit $rc => 0 even if job fails
+        rc=0; rsync a b || rc=1; rm -f a; exit $rc =>
+        n=0; while [ $n -lt 5 ]; do JOB && break; n=$((n+1)); sleep 5; done; [ $n -lt 5 ] =>
+        if /opt/check; then opt=--full; fi; JOB $opt =>
+        /opt/check && exit 0; JOB; rc=$?; logger done; exit $rc =>
+        if /opt/check; then exit 0; fi; JOB; s=$?; logger done; exit $s =>
+        rc=0; /opt/check && { JOB; rc=$?; }; logger done; exit $rc =>
+        if ! /opt/check; then exit; fi; curl -f https://a/cron.php =>
         rc=0; JOB; exit $rc                    => 0 even if job fails
         rc=0; rsync a b && rc=0; exit $rc      => 0 even if rsync fails
         rc=0; JOB || { mail ops; exit $rc; }; /opt/b => 0 even if job fails

@@ -3,7 +3,7 @@
 use super::dry_run::{Rounds, failure_counts};
 use super::settled::ignores_failure_at;
 use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Role, reports, role_of_step};
+use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::AndOr;
@@ -77,6 +77,13 @@ pub(super) fn has_only_requests(command: &[ShellStep]) -> bool {
 
 pub(super) fn may_be_job(step: &ShellStep) -> bool {
     !reports(&without_condition(step))
+}
+
+/// Unlike [`may_be_job`], this counts a request such as that for `…/cron.php`.
+pub(super) fn does_work(step: &ShellStep) -> bool {
+    let is_request_for_file =
+        role_without_condition(step) == Role::Ping && step.arguments().any(names_file);
+    (may_be_job(step) && !step.is_one_of("false")) || is_request_for_file
 }
 
 pub(super) fn role_without_condition(step: &ShellStep) -> Role {

@@ -9,7 +9,7 @@ mod comparison;
 mod shell;
 mod values;
 
-use self::shell::{End, Premises, play};
+use self::shell::{End, Outcome, Premises, play};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::syntax::{AndOr, span_of};
 
@@ -43,23 +43,53 @@ pub(super) fn failure_counts_after(
     })
 }
 
-/// Returns whether the whole script succeeds after the job's failure, with no sign that this is meant.
-pub(super) fn failure_is_hidden(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
-    let results = good_runs(End::Script, job).map(|without_failure| {
+/// What the failure of one program does to a whole script.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Effect {
+    /// The script succeeds, with no sign that this is meant.
+    Hidden,
+    /// It succeeds, but the program looks like a check, or its failure is ignored on purpose.
+    MayBeMeant,
+    /// It skips other work, and fails.
+    FailsAtOnce,
+    /// It does all other work, and then fails.
+    FailsAtEnd,
+}
+
+/// Returns the effect of a failure of the pipeline at the beginning of `job`. It is hidden only if it is so for
+/// each status, and for each answer of the unknown tests.
+pub(super) fn effect_of_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Effect {
+    let mut effects = Vec::new();
+    for without_failure in good_runs(End::Script, job) {
         let good_run = play(script, without_failure);
-        let hides = |failure| {
-            let bad_run = play(script, without_failure.failing(failure, usize::MAX));
-            // A check decides about other work. If it leaves the script, it does so without a variable.
-            let may_be_check = bad_run.work != good_run.work
-                && (bad_run.exit_with_variable.is_none()
-                    || bad_run.exit_with_variable == good_run.exit_with_variable);
-            let is_meant =
-                bad_run.chosen_exit.is_some() || bad_run.calls_of_true > good_run.calls_of_true;
-            bad_run.status == 0 && !is_meant && !may_be_check
-        };
-        (good_run.status == 0 && good_run.calls > 0).then(|| FAILURES.into_iter().all(hides))
-    });
-    is_certain(results)
+        if good_run.status == 0 && good_run.calls > 0 {
+            let bad_runs = FAILURES.map(|it| play(script, without_failure.failing(it, usize::MAX)));
+            effects.extend(bad_runs.iter().map(|bad_run| effect(&good_run, bad_run)));
+        }
+    }
+    effects.into_iter().max().unwrap_or(Effect::MayBeMeant)
+}
+
+fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {
+    let is_ignored =
+        bad_run.chosen_exit.is_some() || bad_run.calls_of_true > good_run.calls_of_true;
+    // A loop that repeats the job may never end, but its play does.
+    let is_repeated = bad_run.calls > good_run.calls;
+    match bad_run.status {
+        0 if is_ignored || is_repeated || is_like_check(good_run, bad_run) => Effect::MayBeMeant,
+        0 => Effect::Hidden,
+        _ if bad_run.work.len() < good_run.work.len() => Effect::FailsAtOnce,
+        _ => Effect::FailsAtEnd,
+    }
+}
+
+/// A check decides about other work. Either its failure starts that work, or no message or variable tells of it.
+fn is_like_check(good_run: &Outcome, bad_run: &Outcome) -> bool {
+    let starts_work = bad_run.work.iter().any(|it| !good_run.work.contains(it));
+    let has_own_message = (bad_run.messages.iter()).any(|it| !good_run.messages.contains(it));
+    let has_own_exit = bad_run.exit_with_variable.is_some()
+        && bad_run.exit_with_variable != good_run.exit_with_variable;
+    starts_work || (bad_run.work != good_run.work && !has_own_message && !has_own_exit)
 }
 
 fn counts_at(end: End, script: &[AndOr<'_>], job: &[ShellToken], rounds: Rounds) -> bool {

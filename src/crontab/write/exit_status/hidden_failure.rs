@@ -1,52 +1,56 @@
 //! Finds a hidden failure that no construct of a script explains, such as in `rc=0; JOB; exit $rc`.
 
-use super::conditions::{may_be_job, role_without_condition};
-use super::dry_run::failure_is_hidden;
+use super::conditions::role_without_condition;
+use super::dry_run::{Effect, effect_of_failure};
+use super::main_program::pipelines_with_work;
 use super::settled::ignores_failure_at;
 use crate::crontab::judge::roles::Role;
+use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::steps;
-use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
+use crate::crontab::read::syntax::{AndOr, Pipeline};
+
+/// Each program takes dry runs of its own, so a script with very many must not be tried to its end.
+const PROGRAMS_MAX: usize = 8;
 
 /// Returns the job of a script that succeeds although this has failed, unless its author has said that it should.
 pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option<&'a Pipeline<'t>> {
-    let tokens = || script.iter().flat_map(|it| it.tokens);
-    // A dry run does not follow a status through `wait`.
-    if tokens().any(|token| token.text == "wait") {
+    if script.iter().any(has_status_from_elsewhere) {
         return None;
     }
-    let mut work = innermost_pipelines(script);
-    work.retain(|pipeline| steps(pipeline.tokens).iter().any(may_be_job));
-    let is_own_program = |pipeline: &&Pipeline<'_>| {
-        (steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
+    let work = pipelines_with_work(script);
+    let has_own_program = work.iter().any(|it| is_own_program(it));
+    for (at, &program) in work.iter().enumerate().take(PROGRAMS_MAX) {
+        let is_retried = work.iter().filter(|it| words(it) == words(program)).count() > 1;
+        if is_retried || ignores_failure_at(script, program.tokens[0].span.start) {
+            continue;
+        }
+        let may_be_job = is_own_program(program) || (!has_own_program && at + 1 == work.len());
+        match effect_of_failure(script, program.tokens) {
+            Effect::Hidden if may_be_job => return Some(program),
+            // A program whose status is kept is the job, and what follows it only cleans up.
+            Effect::FailsAtEnd => return None,
+            Effect::FailsAtOnce if is_own_program(program) || !has_own_program => return None,
+            Effect::Hidden | Effect::FailsAtOnce | Effect::MayBeMeant => {}
+        }
+    }
+    None
+}
+
+/// A dry run does not follow a status through `wait`, nor through `s=$(JOB; echo $?)`.
+fn has_status_from_elsewhere(command: &AndOr<'_>) -> bool {
+    let prints_status = |word: &ShellToken| {
+        let mut inner = substitutions(&word.text).into_iter().flatten();
+        word.is_assignment() && inner.any(|it| it.text == "$?")
     };
-    // In `rsync …; s=$?; /opt/notify $s`, the variable shows that the job has come before.
-    let first_status = tokens().find(|it| it.has_substitution() && it.text.contains("$?"));
-    work.retain(|it| first_status.is_none_or(|word| span_of(it.tokens).end <= word.span.start));
-    let job = match work[..] {
-        [only] => only,
-        _ => work.iter().copied().find(is_own_program)?,
-    };
-    let is_declared = ignores_failure_at(script, job.tokens[0].span.start);
-    let is_retried = work.iter().filter(|it| words(it) == words(job)).count() > 1;
-    (!is_declared && !is_retried && failure_is_hidden(script, job.tokens)).then_some(job)
+    steps(command.tokens).iter().any(|it| it.is_one_of("wait"))
+        || command.tokens.iter().any(prints_status)
+}
+
+fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
+    (steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
 }
 
 fn words(pipeline: &Pipeline<'_>) -> Vec<String> {
     let steps = steps(pipeline.tokens).into_iter();
     Vec::from_iter(steps.flat_map(|step| step.words).map(|word| word.text))
-}
-
-fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
-    let within = |pipeline: &'a Pipeline<'t>| match &pipeline.commands[..] {
-        [only] => match &only.kind {
-            CommandKind::Simple => vec![pipeline],
-            CommandKind::Braces(list) | CommandKind::Subshell(list) => innermost_pipelines(list),
-            CommandKind::Compound(branches) => {
-                let lists = branches.iter().flat_map(|it| [&it.condition, &it.body]);
-                Vec::from_iter(lists.flat_map(|list| innermost_pipelines(list)))
-            }
-        },
-        _ => vec![pipeline],
-    };
-    Vec::from_iter(list.iter().flat_map(|it| &it.pipelines).flat_map(within))
 }

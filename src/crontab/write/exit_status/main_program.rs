@@ -1,5 +1,6 @@
 //! Which command of a list is its main program.
 
+use super::conditions::does_work;
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
 use crate::crontab::read::shell::TokenKind;
 use crate::crontab::read::steps::steps;
@@ -34,6 +35,28 @@ pub(super) fn main_pipeline<'a, 't>(job: &'a AndOr<'t>) -> Option<&'a Pipeline<'
         _ => None,
     };
     inner.or(Some(work))
+}
+
+/// Returns the innermost pipelines of a list that do work, even those that are conditions.
+pub(super) fn pipelines_with_work<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
+    let mut pipelines = innermost_pipelines(list);
+    pipelines.retain(|pipeline| steps(pipeline.tokens).iter().any(does_work));
+    pipelines
+}
+
+fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
+    let within = |pipeline: &'a Pipeline<'t>| match &pipeline.commands[..] {
+        [only] => match &only.kind {
+            CommandKind::Simple => vec![pipeline],
+            CommandKind::Braces(list) | CommandKind::Subshell(list) => innermost_pipelines(list),
+            CommandKind::Compound(branches) => {
+                let lists = branches.iter().flat_map(|it| [&it.condition, &it.body]);
+                Vec::from_iter(lists.flat_map(|list| innermost_pipelines(list)))
+            }
+        },
+        _ => vec![pipeline],
+    };
+    Vec::from_iter(list.iter().flat_map(|it| &it.pipelines).flat_map(within))
 }
 
 /// Returns whether a command reads the status of the one before it, and not of a part of its own.

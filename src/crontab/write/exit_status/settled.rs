@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use super::dry_run::failure_counts_after;
 use super::exit::is_exit;
-use super::main_program::{is_work, main_pipeline, position_of_reported_job, reads_status};
+use super::main_program::{
+    is_work, main_pipeline, pipelines_with_work, position_of_reported_job, reads_status,
+};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{split_reserved, steps};
@@ -112,6 +114,10 @@ fn keeps_status(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> bool {
     let failures = [
         (job.pipelines.last()).filter(|_| !has_assignment_for_failure(job)),
         main_pipeline(job),
+        // As in `CHECK && { JOB; s=$?; }`.
+        pipelines_with_work(&list[..1])
+            .pop()
+            .filter(|_| job.parts().handlers.is_empty() && job.parts().work.len() > 1),
         other_job.and_then(|pair| pair[0].pipelines.last()),
     ];
     (failures.into_iter().flatten())

@@ -2,16 +2,21 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use super::super::conditions::may_be_job;
+use super::super::conditions::does_work;
 use super::comparison::{matches_pattern, result_of_comparison};
 use super::values::{Variables, expression_in};
 use crate::crontab::judge::doubts::is_test;
+use crate::crontab::judge::roles::sends_message;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Branch, Command, CommandKind, Pipeline, span_of};
 
 /// Two are enough to show whether a round undoes what the one before it has noted.
 const ROUNDS: usize = 2;
+
+/// A `while` or `until` that counts the tries of the job needs more. They are for all loops together, or nested
+/// ones would multiply them.
+const SPARE_ROUNDS: usize = 20;
 
 /// How far a script is played.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,10 +58,12 @@ pub(super) struct Outcome {
     pub exit_with_variable: Option<usize>,
     /// How often the job was called.
     pub calls: usize,
+    /// Where the commands stand that have printed or sent a message.
+    pub messages: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
-    /// Where the commands stand that have run and do more than report, the job included.
-    pub work: Vec<usize>,
+    /// The words of each command that has done work, as far as they are known. The job has none.
+    pub work: Vec<Vec<Option<String>>>,
 }
 
 /// A jump out of the commands that are being played.
@@ -75,6 +82,7 @@ struct Shell {
     premises: Premises,
     variables: Variables,
     outcome: Outcome,
+    spare_rounds: usize,
     is_in_condition: bool,
 }
 
@@ -83,6 +91,7 @@ pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
         premises,
         variables: Variables::of(script),
         outcome: Outcome::default(),
+        spare_rounds: SPARE_ROUNDS,
         is_in_condition: false,
     };
     // Whichever way a shell ends, it has the status of its last command.
@@ -140,7 +149,7 @@ impl Shell {
     fn pipeline(&mut self, pipeline: &Pipeline<'_>) -> Flow {
         if pipeline.tokens[0].span.start == self.premises.job_start {
             self.outcome.calls += 1;
-            self.outcome.work.push(self.premises.job_start);
+            self.outcome.work.push(Vec::new());
             // As in `output=$(JOB)`.
             self.variables.assign(&pipeline.tokens[..1]);
             let fails = self.outcome.calls <= self.premises.failing_calls;
@@ -219,7 +228,14 @@ impl Shell {
 
     fn repeat(&mut self, command: &Command<'_>, only: &Branch<'_>, is_until: bool) -> Flow {
         let mut status_of_body = 0;
-        for round in 0..ROUNDS {
+        let may_count_tries = !only.condition.is_empty() && self.has_job(command.tokens);
+        for round in 0.. {
+            if round >= ROUNDS {
+                if !may_count_tries || self.spare_rounds == 0 {
+                    break;
+                }
+                self.spare_rounds -= 1;
+            }
             self.set_variable_of_loop(only.header, round + 1 == ROUNDS);
             if !self.is_on_way_to_job(command, only) && !only.condition.is_empty() {
                 // A condition such as `read` has to let the loop go on, or there would be no later round.
@@ -273,8 +289,11 @@ impl Shell {
 
     fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
         let steps = steps(tokens);
-        if (steps.iter()).any(|step| may_be_job(step) && !step.is_one_of("false")) {
-            self.outcome.work.push(tokens[0].span.start);
+        if steps.iter().any(does_work) {
+            let words = tokens.iter().map(|word| self.variables.value_of(word));
+            self.outcome.work.push(Vec::from_iter(words));
+        } else if steps.iter().any(sends_message) {
+            self.outcome.messages.push(tokens[0].span.start);
         }
         let step = match &steps[..] {
             [step] if !step.is_one_of("declare export readonly typeset") => step.clone(),
