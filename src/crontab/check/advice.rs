@@ -21,7 +21,6 @@ const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
 const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s, with $s in place of the next $?, and with || s=$? \
                            after each later command whose failure is to count too";
-const HANDLE_FAILURE: &str = "JOB || { s=$?; …; exit $s; }";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -190,7 +189,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 fn remedy_in_outline(cause: &Cause) -> String {
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
-            return "a request that does any work has to stay where it is, with --fail if it is curl's; \
+            return "a request that does any work has to stay where it is, and curl must have --fail there; \
                     for a mere ping, keep the key, and move the request to --on-success once every \
                     host has dblock 0.2.4 or newer"
                 .to_owned();
@@ -218,23 +217,23 @@ fn remedy_in_outline(cause: &Cause) -> String {
                 .to_owned();
         }
         Cause::Handled { job, by } if by == "the 'if'" => {
-            (job, format!("{HANDLE_FAILURE} in place of {by}"))
+            return format!(
+                "if {job} is the job, keep the key, and end the branch for its failure with exit 1; \
+                 add an else if there is no such branch"
+            );
         }
         Cause::Handled { job, .. } => (
             job,
-            format!("{HANDLE_FAILURE}; a check goes before that, as CHECK || exit 0"),
+            "JOB || { s=$?; …; exit $s; }; a check goes before that, as CHECK || exit 0",
         ),
         Cause::Hidden { job } => (
             job,
-            "JOB; s=$?; …; exit $s, with $s in each test of the job's status, and no other exit after the job"
-                .to_owned(),
+            "JOB; s=$?; …; exit $s, with $s in each test of the job's status, and no other exit after the job",
         ),
-        Cause::Replaced { job, by } if job == by => {
-            (&format!("the first {job}"), KEEP_STATUS.to_owned())
-        }
+        Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), KEEP_STATUS),
         Cause::Replaced { job, .. }
         | Cause::Background { job }
-        | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS.to_owned()),
+        | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS),
     };
     format!("if {job} is the job, keep the key, and exit with its status: {outline}")
 }

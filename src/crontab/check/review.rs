@@ -4,7 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use crate::crontab::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
-use crate::crontab::judge::doubts::{Doubt, doubts, tests_only_for_messages};
+use crate::crontab::judge::doubts::{Doubt, doubts};
+use crate::crontab::judge::result_test::tests_only_for_messages;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::is_plain;
 use crate::crontab::read::directives::{named_keys, options_in_comment};

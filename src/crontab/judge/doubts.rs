@@ -3,7 +3,6 @@
 use std::fmt;
 
 use super::probably_local;
-use super::roles::{Role, reports, role_of_step};
 use super::script::{ScriptFile, scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test;
@@ -122,15 +121,6 @@ fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     tests.any(|test| {
         !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, steps)
     })
-}
-
-/// Returns whether nothing but messages depends on the tests of a job, as in `JOB; [ $? = 0 ] || mail ops`.
-pub(in crate::crontab) fn tests_only_for_messages(job: &JobLine<'_>) -> bool {
-    let steps = steps(&job.tokens);
-    let first_test = steps.iter().position(|it| it.decides() && is_test(it));
-    // A request may be the job.
-    let is_no_work = |step: &ShellStep| reports(step) && role_of_step(step, false) != Role::Ping;
-    first_test.is_some_and(|at| steps[at + 1..].iter().all(is_no_work))
 }
 
 pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {

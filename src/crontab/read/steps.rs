@@ -154,6 +154,14 @@ impl ShellStep {
         self.words[0].file_name()
     }
 
+    /// Returns the step as it would be outside an `if`, because any condition counts as a test.
+    pub(in crate::crontab) fn without_condition(&self) -> Self {
+        Self {
+            is_condition: false,
+            ..self.clone()
+        }
+    }
+
     pub(in crate::crontab) fn is_one_of(&self, programs: &str) -> bool {
         is_among(programs, self.program())
     }

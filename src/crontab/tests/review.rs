@@ -20,6 +20,8 @@ fn review_mentions_each_kind_of_doubt() {
         0 2 * * * OLD /bin/sh -c '/opt/a; [ $? = 0 ] && /opt/b' => a test of its own
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || mail ops; exit $s' =>
         0 2 * * * OLD /bin/sh -c 'if /opt/a; then logger ok; else mail ops; exit 1; fi' =>
+        0 2 * * * OLD /bin/sh -c '[ -f master ] && sendmail -q' => a test of its own
+        0 2 * * * OLD /bin/sh -c 'if /opt/is-primary; then sendmail -q; fi' => a test of its own
         0 2 * * * OLD php artisan schedule:run            => --leftovers leave
         0 2 * * * OLD /opt/careful.sh                     => with pgrep
         PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials

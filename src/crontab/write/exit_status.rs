@@ -22,6 +22,7 @@ mod settled;
 mod sourced;
 mod unclear;
 mod variables;
+mod work;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
 use self::context::Context;

@@ -182,7 +182,7 @@ fn run(url: &str, key: &str, user: User, witness: &Witness) {
         "{code}: {}",
         output.stderr_text()
     );
-    witness.note_end(call, code, &output.stderr_text());
+    witness.note_end(call, code, output.stderr_text());
 }
 
 fn block(url: &str, key: &str, witness: &Witness) {

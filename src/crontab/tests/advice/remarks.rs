@@ -139,7 +139,7 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         JOB && curl --data-binary @log https://a =>
         curl https://a | grep -q ok            => JOB >FILE && …
         curl https://a/start; curl -f https://a/b.php => if the first curl is the job
-        JOB && curl https://a/x.php            => with --fail if it is curl's
+        JOB && curl https://a/x.php            => curl must have --fail there
         curl -f $BASE/x $BASE/y                => that of its last URL
         curl -fm5 a:80/x a:80/y                => that of its last URL
         curl -f -T '{x,y}' https://a/up/       => that of its last URL
@@ -184,7 +184,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         if /opt/check; then JOB; else logger standby; exit 0; fi =>
         JOB; if [ $? != 0 ]; then mail ops; exit $?; fi; /opt/b => with $s in place of the next $?
         /opt/check && JOB || echo standby      => goes before that, as CHECK || exit 0
-        if ! JOB; then s=$?; exit $s; fi       => in place of the 'if'
+        if ! JOB; then s=$?; exit $s; fi       => end the branch for its failure with exit 1
         JOB; /opt/other; curl u/$?             => into a script
         JOB; echo $?; exit $?                  => status of echo, not of job
         JOB; [ $? = 0 ] || exit 1; /opt/other  =>

@@ -2,8 +2,9 @@
 
 use super::dry_run::{Rounds, failure_counts};
 use super::settled::ignores_failure_at;
+use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
+use crate::crontab::judge::roles::{Role, reports};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::AndOr;
@@ -73,27 +74,4 @@ fn branch_for_failure(command: &[ShellToken]) -> Option<&[ShellToken]> {
 /// Returns whether a command has nothing to do but its requests, so that these are no pings.
 pub(super) fn has_only_requests(command: &[ShellStep]) -> bool {
     !command.iter().any(may_be_job)
-}
-
-pub(super) fn may_be_job(step: &ShellStep) -> bool {
-    !reports(&without_condition(step))
-}
-
-/// Unlike [`may_be_job`], this counts a request such as that for `…/cron.php`.
-pub(super) fn does_work(step: &ShellStep) -> bool {
-    let is_request_for_file =
-        role_without_condition(step) == Role::Ping && step.arguments().any(names_file);
-    (may_be_job(step) && !step.is_one_of("false")) || is_request_for_file
-}
-
-pub(super) fn role_without_condition(step: &ShellStep) -> Role {
-    role_of_step(&without_condition(step), false)
-}
-
-/// Elsewhere, any condition counts as a test.
-fn without_condition(step: &ShellStep) -> ShellStep {
-    ShellStep {
-        is_condition: false,
-        ..step.clone()
-    }
 }

@@ -1,9 +1,9 @@
 //! Finds a hidden failure that no construct of a script explains, such as in `rc=0; JOB; exit $rc`.
 
-use super::conditions::role_without_condition;
 use super::dry_run::{Effect, effect_of_failure};
 use super::main_program::pipelines_with_work;
 use super::settled::ignores_failure_at;
+use super::work::role_without_condition;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::steps;

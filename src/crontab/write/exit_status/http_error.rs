@@ -1,9 +1,10 @@
 //! Finds a request that does the job's work, but exits with 0 after an HTTP error. Only curl does that.
 
 use super::cause::Cause;
-use super::conditions::{has_only_requests, may_be_job, role_without_condition};
+use super::conditions::has_only_requests;
 use super::curl::{has_option, ignored_errors};
 use super::dry_run::{Rounds, failure_counts};
+use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, names_file};
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps};

@@ -1,6 +1,6 @@
 //! Which command of a list is its main program.
 
-use super::conditions::does_work;
+use super::work::does_work;
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
 use crate::crontab::read::shell::TokenKind;
 use crate::crontab::read::steps::steps;

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use super::super::conditions::does_work;
+use super::super::work::does_work;
 use super::comparison::{matches_pattern, result_of_comparison};
 use super::values::{Variables, expression_in};
 use crate::crontab::judge::doubts::is_test;

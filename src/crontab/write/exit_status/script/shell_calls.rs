@@ -10,7 +10,7 @@ use super::super::sourced::position_of_sourced_job;
 use super::{Position, Script};
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
 use crate::crontab::read::steps::{ShellCall, shell_call, steps};
-use crate::crontab::read::syntax::{self, span_of};
+use crate::crontab::read::syntax::{self, Pipeline, span_of};
 
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
@@ -125,10 +125,14 @@ impl<'s, 'a> Script<'s, 'a> {
     /// The constructs of a script may each look right, and together still lose the status.
     fn look_for_other_hidden_failure(&mut self) {
         let is_first = matches!(self.context.cause, None | Some(Cause::Ping { .. }));
+        // A dry run knows nothing of `set -e`, which does not apply to a command that `&&` follows.
+        let escapes_errexit = |job: &Pipeline<'_>| {
+            let rest = &self.text[span_of(job.tokens).end..];
+            !self.has_errexit || rest.trim_start().starts_with("&&")
+        };
         if is_first
             && let Some(job) = job_with_hidden_failure(self.commands)
-            // A dry run knows nothing of `set -e`, which does not apply to a command that `&&` follows.
-            && (!self.has_errexit || self.text[span_of(job.tokens).end..].trim_start().starts_with("&&"))
+            && escapes_errexit(job)
         {
             let job = main_program(&job.commands[0]);
             self.found(Cause::Hidden { job });

@@ -1,0 +1,19 @@
+//! Whether a step does work of its own, even if it is the condition of an `if`.
+
+use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
+use crate::crontab::read::steps::ShellStep;
+
+pub(super) fn may_be_job(step: &ShellStep) -> bool {
+    !reports(&step.without_condition())
+}
+
+/// Unlike [`may_be_job`], this counts a request such as that for `…/cron.php`.
+pub(super) fn does_work(step: &ShellStep) -> bool {
+    let is_request_for_file =
+        role_without_condition(step) == Role::Ping && step.arguments().any(names_file);
+    (may_be_job(step) && !step.is_one_of("false")) || is_request_for_file
+}
+
+pub(super) fn role_without_condition(step: &ShellStep) -> Role {
+    role_of_step(&step.without_condition(), false)
+}
