@@ -58,6 +58,8 @@ pub(super) struct Start {
 
 #[derive(Clone, Debug)]
 pub(super) struct Run {
+    /// The place in [`Log::starts`] of the `dblock run` that has started it.
+    pub start: usize,
     pub job: usize,
     pub host: usize,
     pub by: Starter,

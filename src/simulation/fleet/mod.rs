@@ -104,6 +104,8 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         210_002_718,
         225_002_581,
         240_000_066,
+        265_002_490,
+        265_003_015,
     ] {
         let scenario = swarm::draw(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {

@@ -102,10 +102,12 @@ impl<'a> Truth<'a> {
         // jobs.md: a job that is removed and not retired "is reported as NOT TRIED".
         let mut retirements = self.commands("retire");
         let is_retired = retirements.any(|it| it.at < now && !self.is_forgotten(it.at, now));
-        // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends."
-        let last_run = self.last_run_ended_by(now);
+        // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends." That
+        // can come a while after the end of the job, so the life of its dblock counts.
+        let is_recorded_later =
+            |run: &Run| self.log.starts[run.start].life.end >= self.removed_at();
         self.removed_at() < now
-            && (!is_retired || last_run.is_some_and(|run| run.life.end > self.removed_at()))
+            && (!is_retired || self.last_run_ended_by(now).is_some_and(is_recorded_later))
     }
 
     /// Returns whether a run has done the work of a due time.

@@ -28,6 +28,7 @@ impl Player<'_> {
             .due_time()
             .filter(|_| !self.jobs[job].is_interval);
         let mut run = Run {
+            start: process.id,
             job,
             host,
             by,
