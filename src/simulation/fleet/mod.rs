@@ -147,6 +147,7 @@ fn stories_that_have_shown_a_fault_keep_the_six_rules() {
         155_021_207,
         220_008_016,
         225_007_622,
+        270_008_216,
     ]
     .map(draw_story)
     {

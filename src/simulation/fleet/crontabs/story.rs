@@ -170,8 +170,18 @@ impl Story {
         has_other_job
             || starts_all_day
             || is_deployed_with_zone
+            || self.is_deployed_first_on_fast_clock()
             || differs_by_start
             || self.style.by_host != ByHost::Nothing
+    }
+
+    /// Not in the manual of 0.2.3: a host whose clock is ahead asks for the due time before, so its new command
+    /// meets the old one at two due times.
+    fn is_deployed_first_on_fast_clock(&self) -> bool {
+        let has_new_command = |start: &Start| start.at > start.line.deployed;
+        let is_first = |start: &Start| has_new_command(start) && start.line.clock > MINUTE;
+        let mut later = self.starts.iter().skip_while(|start| !is_first(start));
+        later.any(|start| !has_new_command(start))
     }
 
     pub(in crate::simulation::fleet) fn has_host_name_in_commands(&self) -> bool {
