@@ -5,7 +5,6 @@ use std::collections::{HashMap, HashSet};
 use crate::crontab::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::{Doubt, doubts};
-use crate::crontab::judge::result_test::tests_only_for_messages;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::is_plain;
 use crate::crontab::read::directives::{named_keys, options_in_comment};
@@ -141,7 +140,7 @@ fn review_conversion(
     }
     let doubt = doubts(original, host)
         .into_iter()
-        .filter(|doubt| *doubt != Doubt::OwnTest || !tests_only_for_messages(original))
+        .filter(|doubt| *doubt != Doubt::TestOfResult)
         .find(|doubt| !is_remedied(*doubt, locked));
     if let Some(doubt) = doubt {
         texts.push(format!("{doubt}; {}", remedies::of_converted(doubt)));

@@ -3,6 +3,8 @@
 use std::fmt;
 
 use super::probably_local;
+use super::result_test::tests_only_for_messages;
+use super::roles::{FILTERS, is_test};
 use super::script::{ScriptFile, scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test;
@@ -10,10 +12,6 @@ use crate::crontab::read::comments::Marker;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
-
-/// Programs whose status 1 is an answer, and no failure.
-pub(in crate::crontab) const FILTERS: [&str; 6] =
-    ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Doubt {
@@ -23,6 +21,8 @@ pub(in crate::crontab) enum Doubt {
     NamesHost,
     /// It runs only after a test, which some hosts may fail.
     OwnTest,
+    /// It tests the result of a program only to send a message. That program is most likely the job.
+    TestOfResult,
     /// It starts the tasks that are due in this very minute, and never catches up.
     Dispatcher,
     /// A program writes its line.
@@ -45,6 +45,9 @@ impl fmt::Display for Doubt {
             Self::NamesHost => f.write_str("it names its host, so it may differ from host to host"),
             Self::OwnTest => f.write_str(
                 "it has a test of its own, and a host that fails the test would use up the run",
+            ),
+            Self::TestOfResult => f.write_str(
+                "it tests the result of a program, which may be the job or a check of the host",
             ),
             Self::Dispatcher => f.write_str(
                 "it is a dispatcher, which would lose the tasks of each minute that a long task \
@@ -77,7 +80,7 @@ pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<
     let doubts = [
         subject.map(Doubt::ProbablyHostLocal),
         names_host(job, host).then_some(Doubt::NamesHost),
-        has_own_test(job, &steps).then_some(Doubt::OwnTest),
+        has_own_test(job, &steps).then(|| doubt_about_test(job)),
         is_dispatcher(job, &steps).then_some(Doubt::Dispatcher),
         job.marker.map(Doubt::WrittenBy),
         has_dated_release(job).then_some(Doubt::DatedRelease),
@@ -123,12 +126,12 @@ fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     })
 }
 
-pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
-    const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
-    const ROLES: &str = "is leader master primary";
-    let mut words = step.program().split(['-', '_', '.']);
-    let asks_for_role = words.any(|word| is_among(ROLES, word));
-    step.is_condition || step.is_one_of(TESTS) || asks_for_role
+fn doubt_about_test(job: &JobLine<'_>) -> Doubt {
+    if tests_only_for_messages(job) {
+        Doubt::TestOfResult
+    } else {
+        Doubt::OwnTest
+    }
 }
 
 /// A test of the date is the same on each host. But on the other days it must not count as a

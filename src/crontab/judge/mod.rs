@@ -12,6 +12,6 @@
 pub(super) mod certainly_local;
 pub(super) mod doubts;
 mod probably_local;
-pub(super) mod result_test;
+mod result_test;
 pub(super) mod roles;
 mod script;

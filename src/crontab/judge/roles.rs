@@ -1,10 +1,13 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
 
-use super::doubts::{FILTERS, is_test};
 use crate::crontab::read::command::{is_built_in, is_preparation};
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
+
+/// Programs whose status 1 is an answer, and no failure.
+pub(in crate::crontab) const FILTERS: [&str; 6] =
+    ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
 
 /// The programs that only pass a message on.
 const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
@@ -170,6 +173,14 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> R
     } else {
         Role::SystemProgram
     }
+}
+
+pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
+    const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
+    const ROLES: &str = "is leader master primary";
+    let mut words = step.program().split(['-', '_', '.']);
+    let asks_for_role = words.any(|word| is_among(ROLES, word));
+    step.is_condition || step.is_one_of(TESTS) || asks_for_role
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.

@@ -165,6 +165,18 @@ fn doubtful_line_is_converted_with_a_warning() {
 }
 
 #[test]
+fn only_a_word_before_a_path_may_be_a_user() {
+    let table = "
+        @daily deploy /opt/report.sh    => if that is a user
+        @daily (/opt/a && /opt/b) >>log =>";
+    for (text, words) in cases(table) {
+        let mut edit = converted(&text, Some(Format::User)).expect(&text);
+        edit.notes.retain(|note| note.text.contains("a user"));
+        assert_one_note(&edit.notes, words, &text);
+    }
+}
+
+#[test]
 fn under_busybox_every_has_no_zone_and_the_key_stays() {
     let text = "CRON_TZ=Asia/Tokyo\n0 2 * * * job\n";
     let [for_cronie, for_busybox] = [Format::User, Format::Busybox]

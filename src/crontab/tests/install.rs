@@ -57,6 +57,8 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily if [ -f is-leader ]; then report; fi            => Unchanged test of its own
         @daily ip addr | grep -q 192.0.2.7 && report           => Unchanged test of its own
         @daily /opt/is-primary && report                       => Unchanged test of its own
+        @daily if ! /opt/report; then mail ops; fi             => Unchanged may be the job or a check
+        @daily /opt/report; [ $? = 0 ] || mail ops             => Unchanged may be the job or a check
         @daily pgrep worker || worker                          => Unchanged test of its own
         @daily cd /srv && [ $(date +\%u) = 7 ] && report       => Unchanged test of its own
         * * * * * cd /srv && php artisan schedule:run          => Unchanged dispatcher

@@ -205,6 +205,7 @@ fn note_on_first_word(
     let name = &first.text;
     let second = job.tokens.get(1)?;
     let may_be_user = job.user.is_none()
+        && first.is_word()
         && !name.contains(['/', '=', '$'])
         && !command::is_built_in(name)
         && second.text.starts_with(['/', '$']);

@@ -6,6 +6,7 @@
 mod cause;
 mod conditions;
 mod context;
+mod counted_ping;
 mod curl;
 mod dry_run;
 mod exit;

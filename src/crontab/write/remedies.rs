@@ -21,6 +21,7 @@ pub(in crate::crontab) fn placement(doubt: Doubt) -> Placement {
         Doubt::ProbablyHostLocal(_) => Placement::EveryHost,
         Doubt::NamesHost
         | Doubt::OwnTest
+        | Doubt::TestOfResult
         | Doubt::Dispatcher
         | Doubt::WrittenBy(_)
         | Doubt::DatedRelease => Placement::Unchanged,
@@ -44,6 +45,7 @@ pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
         Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
         Doubt::NamesHost => "to run it on one host, take the name out; other hosts may not see it as theirs, so give them the same answer".to_owned(),
         Doubt::OwnTest => "to let dblock choose the host, take the test out".to_owned(),
+        Doubt::TestOfResult => "if it is the job, have it locked with '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
         Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and lets it overlap; {UNSEEN_FAILURES}"),
         Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
         Doubt::DatedRelease => "let the deployment write the line below".to_owned(),
@@ -92,7 +94,7 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
             "let the line be written with dblock in it, and with a key of your own".to_owned()
         }
-        Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest => {
+        Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult => {
             "if each host has to run it, put '# dblock: skip' above it, and convert again"
                 .to_owned()
         }

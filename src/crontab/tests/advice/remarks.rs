@@ -169,6 +169,25 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
 }
 
 #[test]
+fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
+    let table = "
+        if JOB; then curl u; else curl v; exit 1; fi => status of curl too
+        if ! JOB; then curl v; exit 1; else curl u; fi => status of curl too
+        JOB; if [ $? = 0 ]; then curl u; else exit 1; fi => job counts as failed
+        JOB; s=$?; [ $s = 0 ] || exit $s; curl u => status of curl too
+        JOB || exit 1; wget -qO- u             => status of wget too
+        rsync a b || exit; curl u              => rsync counts as failed
+        set -e; JOB; curl u                    => status of curl too
+        if JOB; then curl u || true; else curl v; exit 1; fi =>
+        JOB; s=$?; if [ $s = 0 ]; then curl u; else curl v; fi; exit $s =>
+        JOB; s=$?; curl -f u || s=$?; exit $s  =>
+        JOB || exit 1; curl -f https://a/cron.php =>
+        JOB || exit 1; curl -f -T dump u       =>
+        /opt/check || exit 0; curl -f u        =>";
+    assert_remarks(table);
+}
+
+#[test]
 fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
     let table = "
         /opt/check; [ $? = 0 ] && JOB          =>
@@ -178,7 +197,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         JOB; [ $? = 0 ] && curl https://a/x.php => for a mere ping
         rsync a b || [ $? -eq 24 ]             =>
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
-        if JOB; then curl u; else exit 1; fi   =>
+        if JOB; then logger ok; else exit 1; fi =>
         if /opt/is-primary; then JOB; fi       =>
         if JOB; then rm -f a; else echo no | mail ops; fi => 0 even if job fails
         if /opt/check; then JOB; else logger standby; exit 0; fi =>

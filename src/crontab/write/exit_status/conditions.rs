@@ -3,8 +3,7 @@
 use super::dry_run::{Rounds, failure_counts};
 use super::settled::ignores_failure_at;
 use super::work::{may_be_job, role_without_condition};
-use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Role, reports};
+use crate::crontab::judge::roles::{Role, is_test, reports};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 use crate::crontab::read::syntax::AndOr;

@@ -3,8 +3,7 @@
 use super::dry_run::{Effect, effect_of_failure};
 use super::main_program::pipelines_with_work;
 use super::settled::ignores_failure_at;
-use super::work::role_without_condition;
-use crate::crontab::judge::roles::Role;
+use super::work::is_own_program;
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline};
@@ -44,10 +43,6 @@ fn has_status_from_elsewhere(command: &AndOr<'_>) -> bool {
     };
     steps(command.tokens).iter().any(|it| it.is_one_of("wait"))
         || command.tokens.iter().any(prints_status)
-}
-
-fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
-    (steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
 }
 
 fn words(pipeline: &Pipeline<'_>) -> Vec<String> {

@@ -2,8 +2,7 @@
 
 use super::exit::is_exit;
 use super::variables::{assigned_name, uses_variable};
-use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Role, role_of_step};
+use crate::crontab::judge::roles::{Role, is_test, role_of_step};
 use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
 use crate::crontab::read::steps::{ShellStep, steps};
 

@@ -44,7 +44,7 @@ pub(super) fn pipelines_with_work<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipe
     pipelines
 }
 
-fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
+pub(super) fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
     let within = |pipeline: &'a Pipeline<'t>| match &pipeline.commands[..] {
         [only] => match &only.kind {
             CommandKind::Simple => vec![pipeline],

@@ -2,7 +2,7 @@
 
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::doubts::FILTERS;
+use crate::crontab::judge::roles::FILTERS;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, is_among, steps};

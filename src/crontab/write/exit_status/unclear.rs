@@ -2,8 +2,7 @@
 //! on a good day, so a command that kept its status would report failures that are none.
 
 use super::main_program::reads_status;
-use crate::crontab::judge::doubts::is_test;
-use crate::crontab::judge::roles::{Parts, Role, names_file, reports, role_of_step};
+use crate::crontab::judge::roles::{Parts, Role, is_test, names_file, reports, role_of_step};
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline};

@@ -1,7 +1,8 @@
 //! Whether a step does work of its own, even if it is the condition of an `if`.
 
 use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::syntax::Pipeline;
 
 pub(super) fn may_be_job(step: &ShellStep) -> bool {
     !reports(&step.without_condition())
@@ -16,4 +17,8 @@ pub(super) fn does_work(step: &ShellStep) -> bool {
 
 pub(super) fn role_without_condition(step: &ShellStep) -> Role {
     role_of_step(&step.without_condition(), false)
+}
+
+pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
+    (steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
 }

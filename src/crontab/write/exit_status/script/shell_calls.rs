@@ -3,6 +3,7 @@
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
+use super::super::counted_ping::job_with_counted_ping;
 use super::super::hidden_failure::job_with_hidden_failure;
 use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
@@ -94,6 +95,7 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         inner.list(&list, position);
         inner.look_for_other_hidden_failure();
+        inner.look_for_other_counted_ping();
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
         if needs_pipefail && is_dash && differs_in_bash(text) {
             self.give_up(Obstacle::TooIntricate);
@@ -136,6 +138,16 @@ impl<'s, 'a> Script<'s, 'a> {
         {
             let job = main_program(&job.commands[0]);
             self.found(Cause::Hidden { job });
+            self.give_up(Obstacle::UnclearIntent);
+        }
+    }
+
+    fn look_for_other_counted_ping(&mut self) {
+        if self.context.cause.is_none()
+            && let Some((job, ping)) = job_with_counted_ping(self.commands, self.has_errexit)
+        {
+            let (job, by) = (main_program(&job.commands[0]), first_program(ping.tokens));
+            self.found(Cause::Ping { job, by });
             self.give_up(Obstacle::UnclearIntent);
         }
     }
