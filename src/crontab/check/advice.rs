@@ -190,8 +190,8 @@ fn remedy_in_outline(cause: &Cause) -> String {
     let (job, outline) = match cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay where it is, and curl must have --fail there; \
-                    for a mere ping, keep the key, and move the request to --on-success once every \
-                    host has dblock 0.2.4 or newer"
+                    for a mere ping, keep the key, and ignore its status, with these braces: \
+                    { REQUEST || true; }"
                 .to_owned();
         }
         // The braces keep what is added within a guard or a pipe before it.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::probably_local;
-use super::result_test::tests_only_for_messages;
+use super::result_test::tests_only_its_result;
 use super::roles::{FILTERS, is_test};
 use super::script::{ScriptFile, scripts};
 use crate::crontab::host::CronHost;
@@ -21,7 +21,7 @@ pub(in crate::crontab) enum Doubt {
     NamesHost,
     /// It runs only after a test, which some hosts may fail.
     OwnTest,
-    /// It tests the result of a program only to send a message. That program is most likely the job.
+    /// It only tests the result of a program, which is most likely the job.
     TestOfResult,
     /// It starts the tasks that are due in this very minute, and never catches up.
     Dispatcher,
@@ -127,7 +127,7 @@ fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
 }
 
 fn doubt_about_test(job: &JobLine<'_>) -> Doubt {
-    if tests_only_for_messages(job) {
+    if tests_only_its_result(job) {
         Doubt::TestOfResult
     } else {
         Doubt::OwnTest

@@ -2,29 +2,74 @@
 
 use super::roles::{Role, is_test, reports, role_of_step};
 use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
 
-/// Returns whether a job only tests its own result, to decide about a message, as in `JOB; [ $? = 0 ] || mail ops`.
-pub(super) fn tests_only_for_messages(job: &JobLine<'_>) -> bool {
+/// Returns whether a job only tests the result of its own program, and no work gets lost in silence if that
+/// fails. Either only a message depends on it, as in `JOB; [ $? = 0 ] || mail ops`, or the job exits with it.
+pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
     let steps = steps(&job.tokens);
     let is_deciding_test = |step: &&ShellStep| step.decides() && is_test(step);
-    let is_status = |word: &str| {
-        let name = word.strip_prefix('$');
-        name.is_some_and(|name| name == "?" || job.command.contains(&format!("{name}=$?")))
+    let tests = Vec::from_iter(steps.iter().filter(is_deciding_test));
+    let Some(first_test) = tests.first() else {
+        return false;
     };
-    let tests_result = |step: &ShellStep| {
-        step.arguments().any(is_status)
-            || role_of_step(&step.without_condition(), false) == Role::Job
+    let variables = status_variables(&job.tokens);
+    let reads_status = |test: &&ShellStep| {
+        let mut names = test.arguments().filter_map(variable_name);
+        names.any(|name| variables.contains(&name))
     };
-    // A request may be the job, unless the command exits with the failure of the program that it has tested.
-    let passes_failure_on =
-        |step: &ShellStep| step.is_one_of("exit") && step.arguments().any(|status| status != "0");
-    let may_have_pings = steps.iter().any(passes_failure_on);
-    let is_message = |step: &ShellStep| {
-        reports(step) && (may_have_pings || role_of_step(step, false) != Role::Ping)
-    };
+    let is_own_program =
+        |test: &ShellStep| role_of_step(&test.without_condition(), false) == Role::Job;
+    // A request may be the job.
+    let is_message = |step: &ShellStep| reports(step) && role_of_step(step, false) != Role::Ping;
     let mut from_first_test = steps.iter().skip_while(|it| !is_deciding_test(it));
-    steps.iter().filter(is_deciding_test).all(tests_result)
-        && from_first_test.next().is_some()
-        && from_first_test.all(is_message)
+    let decides_about_messages = tests
+        .iter()
+        .all(|it| reads_status(it) || is_own_program(it))
+        && from_first_test.all(is_message);
+    decides_about_messages
+        || (tests.iter().all(reads_status)
+            && exits_with_status_from_before(first_test, job, &steps))
+}
+
+/// As in `JOB; s=$?; [ $s = 0 ] && …; exit $s`.
+fn exits_with_status_from_before(test: &ShellStep, job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+    let test_start = test.words[0].span.start;
+    let (before, after) =
+        (job.tokens).split_at(job.tokens.partition_point(|it| it.span.start < test_start));
+    let [.., separator, exit, status] = after else {
+        return false;
+    };
+    let is_unchanged = |name: &str| {
+        name != "?"
+            && status_variables(before).contains(&name)
+            && after
+                .iter()
+                .filter_map(assignment)
+                .all(|(it, _)| it != name)
+    };
+    separator.is(&[";"])
+        && exit.text == "exit"
+        && steps.iter().filter(|it| it.is_one_of("exit")).count() == 1
+        && variable_name(&status.text).is_some_and(is_unchanged)
+}
+
+/// Returns the names of `$?` and of its copies.
+fn status_variables(tokens: &[ShellToken]) -> Vec<&str> {
+    let mut names = vec!["?"];
+    for (name, value) in tokens.iter().filter_map(assignment) {
+        if variable_name(value).is_some_and(|source| names.contains(&source)) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+fn assignment(word: &ShellToken) -> Option<(&str, &str)> {
+    word.text.split_once('=').filter(|_| word.is_assignment())
+}
+
+fn variable_name(word: &str) -> Option<&str> {
+    Some(word.strip_prefix('$')?.trim_matches(['{', '}']))
 }

@@ -21,7 +21,12 @@ fn review_mentions_each_kind_of_doubt() {
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || mail ops; exit $s' =>
         0 2 * * * OLD /bin/sh -c 'if /opt/a; then logger ok; else mail ops; exit 1; fi' =>
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl u; exit $s' =>
-        0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl u || true; else curl v; exit 1; fi' =>
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; rc=$s; [ ${rc} = 0 ] && curl u; rm -f a; exit $s' =>
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || exit 0; curl -f u; exit $s' => a test of its own
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl -f u || s=0; exit $s' => a test of its own
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ -f master ] && curl -f u; exit $s' => a test of its own
+        0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u || exit 1; fi' => a test of its own
+        0 2 * * * OLD /bin/sh -c 'cd /srv || exit 1; if ./a; then curl -f u; fi' => a test of its own
         0 2 * * * OLD /bin/sh -c 'if /opt/a; then curl -f u; else exit 0; fi' => a test of its own
         0 2 * * * OLD /bin/sh -c '[ -f master ] && sendmail -q' => a test of its own
         0 2 * * * OLD /bin/sh -c 'if /opt/is-primary; then sendmail -q; fi' => a test of its own

@@ -178,6 +178,11 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB || exit 1; wget -qO- u             => status of wget too
         rsync a b || exit; curl u              => rsync counts as failed
         set -e; JOB; curl u                    => status of curl too
+        set -e; JOB; curl u; echo done         => status of curl too
+        set -e; U=u; JOB; curl $U; /opt/clean  => { REQUEST || true; }
+        /opt/check || exit 0; JOB || exit 1; curl u => job counts as failed
+        set -e; JOB; { curl u || true; }; date =>
+        JOB && { curl https://a/x.php || true; } =>
         if JOB; then curl u || true; else curl v; exit 1; fi =>
         JOB; s=$?; if [ $s = 0 ]; then curl u; else curl v; fi; exit $s =>
         JOB; s=$?; curl -f u || s=$?; exit $s  =>
@@ -195,6 +200,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         JOB; [ $? = 0 ] && curl https://a      => status of curl too
         /opt/check; if [ $? = 1 ]; then a; fi  => is the job, keep
         JOB; [ $? = 0 ] && curl https://a/x.php => for a mere ping
+        JOB >o; [ -s o ] && mail ops <o        => is the job, keep
         rsync a b || [ $? -eq 24 ]             =>
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
         if JOB; then logger ok; else exit 1; fi =>

@@ -6,29 +6,50 @@ use super::unclear::may_do_work;
 use super::work::is_own_program;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
-/// Each ping takes dry runs of its own, so a script with very many must not be tried to its end.
-const PINGS_MAX: usize = 4;
+/// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
+const PROGRAMS_MAX: usize = 4;
 
 /// Returns the job and the ping, as in `if JOB; then curl URL; else exit 1; fi` and `JOB || exit; curl URL`.
 pub(super) fn job_with_counted_ping<'a, 't>(
     script: &'a [AndOr<'t>],
     has_errexit: bool,
 ) -> Option<(&'a Pipeline<'t>, &'a Pipeline<'t>)> {
-    let work = pipelines_with_work(script);
-    let job = *work.iter().find(|it| is_own_program(it)).or(work.last())?;
-    // If the script succeeds without that program, it may be a check, and the request the job.
-    if !has_errexit && effect_of_failure(script, job.tokens) < Effect::FailsAtOnce {
-        return None;
-    }
-    let mut later = innermost_pipelines(script);
-    later.retain(|it| span_of(it.tokens).start > span_of(job.tokens).start);
+    let pipelines = innermost_pipelines(script);
     // With `curl URL || …`, the user has said what a failure of the request means.
-    let is_handled = |at: usize| later.get(at + 1).is_some_and(|next| next.runs_on_failure);
-    let pings = later.iter().enumerate().filter(|(at, it)| {
-        it.is_ping() && !may_do_work(std::slice::from_ref(**it)) && !is_handled(*at)
-    });
-    let (_, ping) = pings
-        .take(PINGS_MAX)
-        .find(|(_, ping)| effect_of_failure(script, ping.tokens) == Effect::FailsAtEnd)?;
+    let is_handled = |at: usize| pipelines.get(at + 1).is_some_and(|it| it.runs_on_failure);
+    let is_ping = |it: &Pipeline<'_>| it.is_ping() && !may_do_work(std::slice::from_ref(it));
+    let pings = (0..pipelines.len()).filter(|at| is_ping(pipelines[*at]) && !is_handled(*at));
+    let pings = Vec::from_iter(pings.map(|at| pipelines[at]));
+    let last_ping = pings.last()?;
+
+    // A dry run knows nothing of `set -e`.
+    let effect = |program: &Pipeline<'_>| {
+        if has_errexit && is_subject_to_errexit(program, script) {
+            Effect::FailsAtEnd
+        } else {
+            effect_of_failure(script, program.tokens)
+        }
+    };
+    let mut jobs = pipelines_with_work(script);
+    jobs.retain(|it| start(it) < start(last_ping));
+    jobs.truncate(PROGRAMS_MAX);
+    // If the script succeeds without a program, that may be a check, and the request the job.
+    jobs.retain(|it| effect(it) >= Effect::FailsAtOnce);
+    let job = *jobs.iter().find(|it| is_own_program(it)).or(jobs.last())?;
+    let later = pings.into_iter().filter(|it| start(it) > start(job));
+    let ping = later
+        .take(PROGRAMS_MAX)
+        .find(|it| effect(it) == Effect::FailsAtEnd)?;
     Some((job, ping))
+}
+
+/// `set -e` does not apply to a command that `&&` or `||` follows.
+fn is_subject_to_errexit(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+    let awaited = script.iter().filter(|it| it.ampersand.is_none());
+    let mut last_pipelines = awaited.filter_map(|it| it.pipelines.last());
+    last_pipelines.any(|it| start(it) == start(program))
+}
+
+fn start(pipeline: &Pipeline<'_>) -> usize {
+    span_of(pipeline.tokens).start
 }

@@ -124,6 +124,10 @@ impl Script<'_, '_> {
                 Fate::Ignored => {}
                 Fate::NoLongerCounts => self.stop_counting(command.tokens),
                 Fate::Counts => {
+                    // The test in `[ -s FILE ] && mail ops` may check the job's work, or fail in each good run.
+                    if is_conditional(command) && command.pipelines.len() > 1 {
+                        self.give_up(Obstacle::UnclearIntent);
+                    }
                     if !can_add_status(command, &later[at + 1..]) {
                         self.give_up(Obstacle::TooIntricate);
                     }
