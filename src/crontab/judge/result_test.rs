@@ -41,18 +41,20 @@ fn exits_with_status_from_before(test: &ShellStep, job: &JobLine<'_>, steps: &[S
     let [.., separator, exit, status] = after else {
         return false;
     };
-    let is_unchanged = |name: &str| {
+    // `|| s=$?` only adds another failure.
+    let may_clear = |name: &str, pair: &[ShellToken]| {
+        assignment(&pair[1])
+            .is_some_and(|(it, value)| it == name && !(pair[0].is(&["||"]) && value == "$?"))
+    };
+    let keeps_failure = |name: &str| {
         name != "?"
             && status_variables(before).contains(&name)
-            && after
-                .iter()
-                .filter_map(assignment)
-                .all(|(it, _)| it != name)
+            && !after.windows(2).any(|pair| may_clear(name, pair))
     };
     separator.is(&[";"])
         && exit.text == "exit"
         && steps.iter().filter(|it| it.is_one_of("exit")).count() == 1
-        && variable_name(&status.text).is_some_and(is_unchanged)
+        && variable_name(&status.text).is_some_and(keeps_failure)
 }
 
 /// Returns the names of `$?` and of its copies.

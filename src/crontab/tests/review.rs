@@ -21,7 +21,7 @@ fn review_mentions_each_kind_of_doubt() {
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || mail ops; exit $s' =>
         0 2 * * * OLD /bin/sh -c 'if /opt/a; then logger ok; else mail ops; exit 1; fi' =>
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl u; exit $s' =>
-        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; rc=$s; [ ${rc} = 0 ] && curl u; rm -f a; exit $s' =>
+        0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; rc=$s; [ ${rc} = 0 ] && curl u; rm -f a || s=$?; exit $s' =>
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || exit 0; curl -f u; exit $s' => a test of its own
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] && curl -f u || s=0; exit $s' => a test of its own
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ -f master ] && curl -f u; exit $s' => a test of its own
