@@ -228,6 +228,10 @@ impl ShellCall {
     pub(in crate::crontab) fn has_option(&self, name: &str) -> bool {
         self.options.iter().any(|word| word.text == name)
     }
+
+    pub(in crate::crontab) fn has_errexit(&self) -> bool {
+        self.has_flag('e') || self.has_option("errexit")
+    }
 }
 
 /// Returns the parts of a simple command that gives a script to a shell, perhaps behind launchers.

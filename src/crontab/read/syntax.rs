@@ -34,6 +34,8 @@ pub(in crate::crontab) struct Pipeline<'t> {
     /// Whether it follows `||`.
     pub runs_on_failure: bool,
     pub is_negated: bool,
+    /// Whether `set -e` applies to it. The parser leaves this to `errexit.rs`.
+    pub is_under_errexit: bool,
     /// Not empty.
     pub commands: Vec<Command<'t>>,
 }
@@ -150,6 +152,7 @@ impl<'t> Parser<'t> {
             tokens: &self.tokens[start..self.at],
             runs_on_failure,
             is_negated,
+            is_under_errexit: false,
             commands,
         })
     }

@@ -193,6 +193,29 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
 }
 
 #[test]
+fn set_e_counts_only_where_the_shell_applies_it() {
+    let table = "
+        set -e; JOB; { curl u; echo done; }; date => status of curl too
+        set -e; if [ -d a ]; then JOB; curl u; fi; date => status of curl too
+        bash -ec 'for d in a b; do JOB $d; curl u; done; date' => status of curl too
+        set -e; JOB; set +e; curl u; echo done =>
+        set -e; JOB; curl u && echo sent; date =>
+        set -e; JOB; curl u &                  =>
+        JOB || exit 1; curl u &                =>
+        set -e; cd /srv; set +e; JOB; date     => status of date, not of job
+        set +o errexit; JOB; date              => status of date, not of job
+        JOB; set -e; date                      => status of date, not of job
+        (set -e; JOB; date); echo done         => status of echo, not of job
+        set -e; { JOB; date; } || exit 1       => status of date, not of job
+        set -e; { JOB; date; } || echo failed  => is the job, keep
+        set -e; { JOB && echo ok; }; date      => 0 even if job fails
+        set -e; ( JOB && echo ok ); date       =>
+        set -e; { JOB; date; } >log 2>&1; echo done =>
+        set -e; JOB || { logger no; false; }; date =>";
+    assert_remarks(table);
+}
+
+#[test]
 fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
     let table = "
         /opt/check; [ $? = 0 ] && JOB          =>

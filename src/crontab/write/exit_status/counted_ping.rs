@@ -12,7 +12,6 @@ const PROGRAMS_MAX: usize = 4;
 /// Returns the job and the ping, as in `if JOB; then curl URL; else exit 1; fi` and `JOB || exit; curl URL`.
 pub(super) fn job_with_counted_ping<'a, 't>(
     script: &'a [AndOr<'t>],
-    has_errexit: bool,
 ) -> Option<(&'a Pipeline<'t>, &'a Pipeline<'t>)> {
     let pipelines = innermost_pipelines(script);
     // With `curl URL || …`, the user has said what a failure of the request means.
@@ -22,14 +21,7 @@ pub(super) fn job_with_counted_ping<'a, 't>(
     let pings = Vec::from_iter(pings.map(|at| pipelines[at]));
     let last_ping = pings.last()?;
 
-    // A dry run knows nothing of `set -e`.
-    let effect = |program: &Pipeline<'_>| {
-        if has_errexit && is_subject_to_errexit(program, script) {
-            Effect::FailsAtEnd
-        } else {
-            effect_of_failure(script, program.tokens)
-        }
-    };
+    let effect = |program: &Pipeline<'_>| effect_of_failure(script, program.tokens);
     let mut jobs = pipelines_with_work(script);
     jobs.retain(|it| start(it) < start(last_ping));
     jobs.truncate(PROGRAMS_MAX);
@@ -37,17 +29,14 @@ pub(super) fn job_with_counted_ping<'a, 't>(
     jobs.retain(|it| effect(it) >= Effect::FailsAtOnce);
     let job = *jobs.iter().find(|it| is_own_program(it)).or(jobs.last())?;
     let later = pings.into_iter().filter(|it| start(it) > start(job));
-    let ping = later
-        .take(PROGRAMS_MAX)
-        .find(|it| effect(it) == Effect::FailsAtEnd)?;
+    // A request that skips other work may be a check. But `set -e` stops at any command, so it shows no such intent.
+    let fails_job = |ping: &&Pipeline<'_>| match effect(ping) {
+        Effect::FailsAtEnd => true,
+        Effect::FailsAtOnce => ping.is_under_errexit,
+        Effect::Hidden | Effect::MayBeMeant => false,
+    };
+    let ping = later.take(PROGRAMS_MAX).find(fails_job)?;
     Some((job, ping))
-}
-
-/// `set -e` does not apply to a command that `&&` or `||` follows.
-fn is_subject_to_errexit(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
-    let awaited = script.iter().filter(|it| it.ampersand.is_none());
-    let mut last_pipelines = awaited.filter_map(|it| it.pipelines.last());
-    last_pipelines.any(|it| start(it) == start(program))
 }
 
 fn start(pipeline: &Pipeline<'_>) -> usize {

@@ -134,7 +134,7 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::crontab::read::{shell::tokens, syntax::parse};
+    use crate::crontab::read::{errexit::mark_errexit, shell::tokens, syntax::parse};
 
     const BEGINNINGS: &str = "
         job; e=$?
@@ -159,6 +159,26 @@ mod tests {
         case $e in 0) ;; *) false;; esac
         if [ $e != 0 ]; then other; exit $?; fi";
 
+    /// Each `@` stands for a command.
+    const PLACES_UNDER_ERREXIT: &str = "
+        @; other
+        @ && other
+        @ || other
+        other && @
+        { @; other; }
+        { @; } && other
+        { @; other; } || false
+        ( @ )
+        ( @; other ) || exit 1
+        other | { @; other; }
+        if @; then other; fi
+        if other; then @; fi
+        for d in a b; do @; done
+        set +e; @
+        set +o errexit; set -o errexit; @
+        (set +e); @
+        set -- +e; @";
+
     /// Returns the status that each script has in a real shell.
     fn real_statuses(scripts: &[String], status_of_job: u8) -> Vec<String> {
         let mut all = vec![format!(
@@ -171,9 +191,26 @@ mod tests {
         Vec::from_iter(text.lines().map(str::to_owned))
     }
 
+    fn lines(text: &str) -> impl Iterator<Item = &str> + Clone {
+        text.trim().lines().map(str::trim)
+    }
+
+    /// Each script has to succeed if its job does. `counts` predicts whether it fails if the job does.
+    fn assert_agreement(scripts: &[String], counts: fn(&[AndOr<'_>], &[ShellToken]) -> bool) {
+        assert_eq!(real_statuses(scripts, 0), vec!["0"; scripts.len()]);
+        let after_failure = real_statuses(scripts, 1);
+        for (at, script) in scripts.iter().enumerate() {
+            let tokens = tokens(script).expect("tokens");
+            let mut commands = parse(&tokens).expect("a list");
+            mark_errexit(&mut commands, false);
+            let is_job = |word: &ShellToken| ["!", "job"].contains(&&*word.text);
+            let job = &tokens[tokens.iter().position(is_job).expect("a job")..];
+            assert_eq!(counts(&commands, job), after_failure[at] != "0", "{script}");
+        }
+    }
+
     #[test]
     fn a_dry_run_agrees_with_a_real_shell() {
-        let lines = |text: &'static str| text.trim().lines().map(str::trim);
         let mut beginnings = lines(BEGINNINGS).cycle();
         let mut scripts = Vec::new();
         for second in lines(LATER_COMMANDS) {
@@ -181,15 +218,22 @@ mod tests {
                 scripts.push(format!("{first}; {second}; {third}"));
             }
         }
-        assert_eq!(real_statuses(&scripts, 0), vec!["0"; scripts.len()]);
-        let after_failure = real_statuses(&scripts, 1);
-        for (at, script) in scripts.iter().enumerate() {
-            let tokens = tokens(script).expect("tokens");
-            let commands = parse(&tokens).expect("a list");
-            let is_job = |word: &ShellToken| ["!", "job"].contains(&&*word.text);
-            let job = &tokens[tokens.iter().position(is_job).expect("a job")..];
-            let counts = failure_counts(&commands, job, Rounds::All);
-            assert_eq!(counts, after_failure[at] != "0", "{script}");
+        assert_agreement(&scripts, |script, job| {
+            failure_counts(script, job, Rounds::All)
+        });
+    }
+
+    #[test]
+    fn a_dry_run_agrees_with_a_real_shell_on_where_set_e_applies() {
+        let mut scripts = Vec::new();
+        for outer in lines(PLACES_UNDER_ERREXIT) {
+            for inner in lines(PLACES_UNDER_ERREXIT) {
+                let command = outer.replace('@', &inner.replace('@', "job"));
+                scripts.push(format!("set -eu; {command}; other"));
+            }
         }
+        assert_agreement(&scripts, |script, job| {
+            effect_of_failure(script, job) >= Effect::FailsAtOnce
+        });
     }
 }

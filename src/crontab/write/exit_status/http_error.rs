@@ -6,6 +6,7 @@ use super::curl::{has_option, ignored_errors};
 use super::dry_run::{Rounds, failure_counts};
 use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, names_file};
+use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps};
 use crate::crontab::read::syntax::{self, AndOr};
@@ -13,12 +14,14 @@ use crate::crontab::read::syntax::{self, AndOr};
 /// After other work, most requests may be pings, even if they send a log or save the answer. A ping
 /// must not get `--fail`, or the finished job would run again.
 pub(super) fn hidden_http_error(command: &[ShellToken]) -> Option<Cause> {
-    let script = shell_call(command).and_then(|call| shell::tokens(&call.script.text));
+    let call = shell_call(command);
+    let script = (call.as_ref()).and_then(|call| shell::tokens(&call.script.text));
     let tokens = script.as_deref().unwrap_or(command);
     // As in `output=$(JOB); curl -d "$output" URL`.
     let mut substituted = tokens.iter().flat_map(|word| substitutions(&word.text));
     let may_follow_job = substituted.any(|inner| steps(&inner).iter().any(may_be_job));
-    let (list, steps) = (syntax::parse(tokens).unwrap_or_default(), steps(tokens));
+    let (mut list, steps) = (syntax::parse(tokens).unwrap_or_default(), steps(tokens));
+    mark_errexit(&mut list, call.is_some_and(|it| it.has_errexit()));
     (0..steps.len()).find_map(|at| {
         let is_declared = steps
             .get(at + 1)

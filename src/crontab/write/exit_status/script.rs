@@ -48,6 +48,7 @@ pub(super) struct Script<'s, 'a> {
     /// The name of its shell.
     shell: String,
     has_pipefail: bool,
+    /// Whether `set -e` is on anywhere in it.
     has_errexit: bool,
     needs_pipefail: bool,
 }

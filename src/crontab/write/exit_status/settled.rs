@@ -50,6 +50,14 @@ fn pipeline_exits(pipeline: &Pipeline<'_>) -> bool {
     }
 }
 
+/// Returns whether `set -e` ends the shell after a failure of the job, or else of its last handler.
+pub(super) fn errexit_stops_at(job: &AndOr<'_>) -> bool {
+    let parts = job.parts();
+    let ends_with_work = parts.work.len() + parts.pings.len() == 1;
+    job.pipelines.last().is_some_and(|it| it.is_under_errexit)
+        && (ends_with_work || !parts.handlers.is_empty())
+}
+
 /// Returns whether the last command of a list declares that no failure counts.
 pub(super) fn ignores_all_failures(last: &AndOr<'_>) -> bool {
     let words = Vec::from_iter(last.tokens.iter().map(|token| &*token.text));

@@ -22,7 +22,7 @@ const SPARE_ROUNDS: usize = 20;
 pub(super) enum End {
     /// Through the command that ends at this offset, in a list that has the job.
     Command(usize),
-    /// To the end of the script, or of the parentheses or the part of a pipe that the job stands in.
+    /// To the end of the script, or of the subshell that the job stands in: parentheses, a part of a pipe, or `… &`.
     ShellOfJob,
     Script,
 }
@@ -131,22 +131,31 @@ impl Shell {
 
     fn commands(&mut self, list: &[AndOr<'_>]) -> Flow {
         for and_or in list {
-            if and_or.ampersand.is_some() && !self.has_job(and_or.tokens) {
-                self.end_with(0)?;
+            if and_or.ampersand.is_none() {
+                self.and_or(and_or)?;
                 continue;
             }
-            for (at, pipeline) in and_or.pipelines.iter().enumerate() {
-                let leads_to_job = self.is_before_job() && self.has_job(pipeline.tokens);
-                if at == 0 || leads_to_job || pipeline.runs_on_failure != self.has_succeeded() {
-                    self.pipeline(pipeline)?;
-                }
+            if self.has_job(and_or.tokens) {
+                self.subshell(and_or.tokens, |shell| shell.and_or(and_or))?;
+            }
+            self.end_with(0)?;
+        }
+        Continue(())
+    }
+
+    fn and_or(&mut self, and_or: &AndOr<'_>) -> Flow {
+        for (at, pipeline) in and_or.pipelines.iter().enumerate() {
+            let leads_to_job = self.is_before_job() && self.has_job(pipeline.tokens);
+            if at == 0 || leads_to_job || pipeline.runs_on_failure != self.has_succeeded() {
+                self.pipeline(pipeline)?;
             }
         }
         Continue(())
     }
 
     fn pipeline(&mut self, pipeline: &Pipeline<'_>) -> Flow {
-        if pipeline.tokens[0].span.start == self.premises.job_start {
+        let is_job = pipeline.tokens[0].span.start == self.premises.job_start;
+        if is_job {
             self.outcome.calls += 1;
             self.outcome.work.push(Vec::new());
             // As in `output=$(JOB)`.
@@ -156,6 +165,7 @@ impl Shell {
         } else if let [only] = &pipeline.commands[..] {
             self.command(only)?;
         } else {
+            // As under `pipefail`, because a pipe that hides the status gets a remark of its own.
             let mut commands = pipeline.commands.iter();
             let with_job = commands.find(|command| self.has_job(command.tokens));
             if let Some(command) = with_job.or(pipeline.commands.last()) {
@@ -164,6 +174,10 @@ impl Shell {
         }
         if pipeline.is_negated {
             self.end_with(self.has_succeeded().into())?;
+        }
+        let is_fatal = pipeline.is_under_errexit && (is_job || !is_group_in_same_shell(pipeline));
+        if is_fatal && !self.has_succeeded() && !self.is_before_job() {
+            return Break(Leave::Shell);
         }
         Continue(())
     }
@@ -357,6 +371,12 @@ impl Shell {
             unknown || !(is_test(step) || is_variable || self.is_in_condition)
         })
     }
+}
+
+/// `set -e` acts on the commands within such a group, and not on the status of the whole.
+fn is_group_in_same_shell(pipeline: &Pipeline<'_>) -> bool {
+    matches!(&pipeline.commands[..], [only]
+        if matches!(only.kind, CommandKind::Braces(_) | CommandKind::Compound(_)))
 }
 
 /// The parser takes `(( … ))` for a subshell within a subshell.

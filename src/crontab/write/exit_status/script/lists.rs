@@ -7,8 +7,8 @@ use super::super::later::{Fate, can_add_status, fate_of_status};
 use super::super::main_program::{main_pipeline, position_of_reported_job};
 use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::settled::{
-    exits, has_assignment_for_failure, ignores_all_failures, sections, sets_status_itself,
-    uses_any_variable,
+    errexit_stops_at, exits, has_assignment_for_failure, ignores_all_failures, sections,
+    sets_status_itself, uses_any_variable,
 };
 use super::super::unclear::{
     is_clearly_the_job, is_conditional, single_out_status, tests_before_program,
@@ -78,7 +78,7 @@ impl Script<'_, '_> {
         }
         self.and_or(job, before, Position::Within);
         let name = name_of_work(job);
-        let cause = if !self.stops_at_failure_of(job) && !is_settled {
+        let cause = if !errexit_stops_at(job) && !is_settled {
             let steps = Vec::from_iter(list.iter().flat_map(|it| steps(it.tokens)));
             let by = name_of_last_status(&steps);
             Cause::Replaced { job: name, by }
@@ -104,13 +104,6 @@ impl Script<'_, '_> {
         self.keep_status_until_end(job, later, position);
     }
 
-    /// `set -e` does not apply to a command that `&&` follows.
-    pub(super) fn stops_at_failure_of(&self, job: &AndOr<'_>) -> bool {
-        let parts = job.parts();
-        self.has_errexit
-            && (parts.work.len() + parts.pings.len() == 1 || !parts.handlers.is_empty())
-    }
-
     /// Turns `JOB; LATER` into `JOB; s=$?; LATER; exit $s`.
     fn keep_status_until_end(&mut self, job: &AndOr<'_>, later: &[AndOr<'_>], position: Position) {
         let variable = self.variable;
@@ -125,7 +118,8 @@ impl Script<'_, '_> {
                 Fate::NoLongerCounts => self.stop_counting(command.tokens),
                 Fate::Counts => {
                     // The test in `[ -s FILE ] && mail ops` may check the job's work, or fail in each good run.
-                    if is_conditional(command) && command.pipelines.len() > 1 {
+                    let depends_on_test = is_conditional(command) && command.pipelines.len() > 1;
+                    if depends_on_test {
                         self.give_up(Obstacle::UnclearIntent);
                     }
                     if !can_add_status(command, &later[at + 1..]) {

@@ -10,8 +10,8 @@ use super::super::main_program::{
 };
 use super::super::names::{name_of, name_of_work};
 use super::super::settled::{
-    exits, has_assignment_for_failure, ignores_all_failures, leaves_after_success,
-    sets_status_itself,
+    errexit_stops_at, exits, has_assignment_for_failure, ignores_all_failures,
+    leaves_after_success, sets_status_itself,
 };
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports};
@@ -78,7 +78,7 @@ impl Script<'_, '_> {
 
     /// Returns whether a `round`, which begins with the job, says by itself what a failure is to mean.
     fn settles_each_round(&self, round: &[AndOr<'_>]) -> bool {
-        self.stops_at_failure_of(&round[0])
+        errexit_stops_at(&round[0])
             || sets_status_itself(round, self.commands)
             || round.last().is_some_and(ignores_all_failures)
     }

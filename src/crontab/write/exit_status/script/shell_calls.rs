@@ -9,9 +9,10 @@ use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
 use super::super::sourced::position_of_sourced_job;
 use super::{Position, Script};
+use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{ShellCall, shell_call, steps};
-use crate::crontab::read::syntax::{self, Pipeline, span_of};
+use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
+use crate::crontab::read::syntax;
 
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
@@ -49,9 +50,10 @@ impl<'s, 'a> Script<'s, 'a> {
             tokens.remove(at);
             self.give_up(Obstacle::TooIntricate);
         }
-        let Some(list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
+        let Some(mut list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
             return;
         };
+        let has_errexit = mark_errexit(&mut list, call.has_errexit());
         let written = &self.text[call.script.span.clone()];
         let is_replaced_early = shell::with_variable_for_status(written, self.variable) != written;
         // In `JOB; sh -c "notify $?"`, that is intended.
@@ -74,17 +76,14 @@ impl<'s, 'a> Script<'s, 'a> {
         let job = self.context.job;
         let is_dash = self.context.is_on_this_host
             && self.context.host.is_dash(&call.program.text, job.path());
-        let sets = |fits: fn(&str) -> bool| {
-            let mut settings = steps(&tokens).into_iter();
-            settings.any(|step| step.is_one_of("set") && step.arguments().any(fits))
-        };
+        let sets_pipefail =
+            |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");
         let mut inner = Script::new(text, self.context, self.depth + 1);
         inner.commands = &list;
         inner.shell = call.program.file_name().to_owned();
-        inner.has_pipefail = call.has_option("pipefail") || sets(|word| word == "pipefail");
-        inner.has_errexit = call.has_flag('e')
-            || call.has_option("errexit")
-            || sets(|word| word == "errexit" || (word.starts_with('-') && word.contains('e')));
+        inner.has_pipefail =
+            call.has_option("pipefail") || steps(&tokens).iter().any(sets_pipefail);
+        inner.has_errexit = has_errexit;
         if is_dash {
             inner.redirections_of_bash(&tokens);
         }
@@ -127,15 +126,7 @@ impl<'s, 'a> Script<'s, 'a> {
     /// The constructs of a script may each look right, and together still lose the status.
     fn look_for_other_hidden_failure(&mut self) {
         let is_first = matches!(self.context.cause, None | Some(Cause::Ping { .. }));
-        // A dry run knows nothing of `set -e`, which does not apply to a command that `&&` follows.
-        let escapes_errexit = |job: &Pipeline<'_>| {
-            let rest = &self.text[span_of(job.tokens).end..];
-            !self.has_errexit || rest.trim_start().starts_with("&&")
-        };
-        if is_first
-            && let Some(job) = job_with_hidden_failure(self.commands)
-            && escapes_errexit(job)
-        {
+        if is_first && let Some(job) = job_with_hidden_failure(self.commands) {
             let job = main_program(&job.commands[0]);
             self.found(Cause::Hidden { job });
             self.give_up(Obstacle::UnclearIntent);
@@ -144,7 +135,7 @@ impl<'s, 'a> Script<'s, 'a> {
 
     fn look_for_other_counted_ping(&mut self) {
         if self.context.cause.is_none()
-            && let Some((job, ping)) = job_with_counted_ping(self.commands, self.has_errexit)
+            && let Some((job, ping)) = job_with_counted_ping(self.commands)
         {
             let (job, by) = (main_program(&job.commands[0]), first_program(ping.tokens));
             self.found(Cause::Ping { job, by });
