@@ -127,15 +127,15 @@ fn describe(wrong: &WrongStatus) -> String {
                  JOB >FILE{rest}"
             )
         }
-        Err(Obstacle::UnclearIntent) => remedy_in_outline(&wrong.cause),
+        Err(Obstacle::UnclearIntent) => remedy_in_outline(wrong),
         Err(Obstacle::SpecialStatus) => {
             "keep the key, and exit with the status of the job, or with 0 for each status N that is \
              no failure: JOB; s=$?; [ $s = N ] && s=0; …; exit $s"
                 .to_owned()
         }
         Err(Obstacle::Parallel) => {
-            "give each program an entry of its own, or keep the key and wait for the job: \
-             JOB & p=$!; …; wait $p"
+            "if that is a job, and no helper such as a tunnel, give each program an entry of its own, \
+             or keep the key and wait for the job: JOB & p=$!; …; wait $p"
                 .to_owned()
         }
         Err(Obstacle::OtherShell { program, has_pipe }) => {
@@ -166,6 +166,9 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     let mut conditions = Vec::new();
     if wrong.assumptions.has_no_check {
         conditions.push("no part of the command fails in a good run".to_owned());
+        if wrong.assumptions.has_errexit {
+            conditions.push("set -e may skip the rest after any failure".to_owned());
+        }
     }
     match &wrong.assumptions.only_report[..] {
         [] => {}
@@ -186,19 +189,25 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 }
 
 /// Returns what to do if only the user knows which program is the job.
-fn remedy_in_outline(cause: &Cause) -> String {
-    let (job, outline) = match cause {
+fn remedy_in_outline(wrong: &WrongStatus) -> String {
+    let (job, outline) = match &wrong.cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay where it is, and curl must have --fail there; \
-                    for a mere ping, keep the key, and ignore its status, with these braces: \
+                    for each mere ping, keep the key, and ignore its status, with these braces: \
                     { REQUEST || true; }"
                 .to_owned();
         }
         // The braces keep what is added within a guard or a pipe before it.
         Cause::ListOfLoop { job } => {
+            // A script with `set -e` relies on that to stop it, which it does not before `&&`.
+            let joint = if wrong.assumptions.has_errexit {
+                "|| exit;"
+            } else {
+                "&&"
+            };
             return format!(
                 "if {job} succeeds and prints something in each good run, keep the key, and write \
-                 the loop with these braces: {{ list=$(…) && for … in ${{list:?}}; do …; done; }}"
+                 the loop with these braces: {{ list=$(…) {joint} for … in ${{list:?}}; do …; done; }}"
             );
         }
         Cause::HttpError => {

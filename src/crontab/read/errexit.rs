@@ -2,6 +2,7 @@
 //! condition, after `!`, and in all that `&&` or `||` follows, even within a group.
 
 use super::shell::ShellToken;
+use super::steps::steps;
 use super::syntax::{AndOr, Command, CommandKind};
 
 /// Sets `is_under_errexit` in all pipelines of a script. Its shell may have the option from the start, as `sh -e` does.
@@ -61,8 +62,10 @@ impl Errexit {
 
 /// Returns `true` for a command such as `set -eu` or `set -o errexit`, and `false` for `set +e`.
 fn setting_in(command: &[ShellToken]) -> Option<bool> {
-    let mut words = command.iter().map(|word| &*word.text);
-    words.next().filter(|program| *program == "set")?;
+    let [step] = &steps(command)[..] else {
+        return None;
+    };
+    let mut words = step.is_one_of("set").then(|| step.arguments())?;
     let mut setting = None;
     while let Some(word) = words.next() {
         let Some(letters) = word.strip_prefix(['-', '+']).filter(|it| *it != "-") else {

@@ -105,17 +105,17 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
     let table = r#"
         JOB && curl https://a                  => every host has dblock 0.2.4
         JOB && curl https://a/x.php || echo no => if job fails, dblock sees
-        /opt/check && curl https://a/cron.php  => for a mere ping
+        /opt/check && curl https://a/cron.php  => for each mere ping
         logger start; curl https://a/cron.php  => is the job, keep
         curl https://a/health || JOB           => is the job, keep
         date; curl -f https://a/cron.php       =>
         date >>log && curl -f https://a/x.php  =>
         php artisan schedule:run && curl u     => every host has dblock 0.2.4
         JOB && curl https://a | logger         =>
-        JOB && curl -F "r=$(report)" https://a => for a mere ping
-        JOB && curl -d "`/opt/sum`" https://a  => for a mere ping
+        JOB && curl -F "r=$(report)" https://a => for each mere ping
+        JOB && curl -d "`/opt/sum`" https://a  => for each mere ping
         JOB && curl -d "at $(date)" https://a  => if curl is only a ping
-        JOB && curl -d "$(date) $(sum f)" u    => for a mere ping
+        JOB && curl -d "$(date) $(sum f)" u    => for each mere ping
         JOB && wget -q https://a/data.csv      =>
         JOB && curl https://a >>data.csv       =>
         JOB && curl -d "$(cat out)" https://a  =>
@@ -176,6 +176,7 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB; if [ $? = 0 ]; then curl u; else exit 1; fi => job counts as failed
         JOB; s=$?; [ $s = 0 ] || exit $s; curl u => status of curl too
         JOB || exit 1; wget -qO- u             => status of wget too
+        JOB || exit 1; curl u || curl v        => status of curl too
         rsync a b || exit; curl u              => rsync counts as failed
         set -e; JOB; curl u                    => status of curl too
         set -e; JOB; curl u; echo done         => status of curl too
@@ -208,10 +209,53 @@ fn set_e_counts_only_where_the_shell_applies_it() {
         (set -e; JOB; date); echo done         => status of echo, not of job
         set -e; { JOB; date; } || exit 1       => status of date, not of job
         set -e; { JOB; date; } || echo failed  => is the job, keep
-        set -e; { JOB && echo ok; }; date      => 0 even if job fails
+        set -e; { JOB && /opt/b; } >log; date  => status of date, not of job
         set -e; ( JOB && echo ok ); date       =>
         set -e; { JOB; date; } >log 2>&1; echo done =>
-        set -e; JOB || { logger no; false; }; date =>";
+        set -e; JOB || { logger no; false; }; date =>
+        set -e; JOB && /opt/b; { curl u || true; } => not of job
+        set -e; if [ -d a ]; then JOB && /opt/b; fi; date => status of date
+        set -e; JOB; /opt/b || echo failed     => if b fails
+        set -e; JOB; rm -f a || echo failed    =>
+        set -e; df | mail ops; JOB             =>
+        set -e; curl u & JOB; curl v &         =>
+        set -e; /opt/tunnel & JOB; date        => no helper
+        set -e; JOB || { s=$?; curl u; exit $s; } =>
+        set -e; trap 'curl u/$?' EXIT; JOB     => status of curl too
+        set -e; trap 'curl u/$? || true' EXIT; JOB =>
+        set -e; trap '[ $? = 0 ] || curl u' EXIT; JOB =>
+        trap 'curl u/$?' EXIT; JOB             =>
+        2>/dev/null set -e; JOB; date          =>";
+    assert_remarks(table);
+}
+
+#[test]
+fn advice_under_set_e_does_not_skip_later_commands_unasked() {
+    let table = "
+        set -e; JOB || logger failed; /opt/b   => into a script
+        set -e; JOB || s=$?; mail -s $s ops    => into a script
+        set -e; JOB | tee log; mail ops <log   => set -e may skip the rest
+        set -e; for d in `/opt/list`; do JOB $d; done; date => || exit; for";
+    assert_remarks(table);
+}
+
+#[test]
+fn the_status_of_a_job_in_the_background_is_followed_through_wait() {
+    let table = r#"
+        JOB & p=$!; date; wait $p              =>
+        JOB & p=$!; wait $p; date              => wait for the job
+        JOB & p=$!; /opt/b & q=$!; wait $p; wait $q => wait for the job
+        JOB & p=$!; /opt/b & q=$!; wait $p && wait $q =>
+        set -e; JOB & p=$!; wait $p; curl u    => status of curl too
+        s=0; for d in a b; do JOB $d & p="$p $!"; done; for i in $p; do wait $i || s=1; done; exit $s =>
+        set -e; for d in a b; do JOB $d & p="$p $!"; done; for i in $p; do wait $i; done =>
+        for d in a b; do JOB $d & done; wait   => in the background
+        set -e; for d in a b; do JOB $d & done; wait => in the background
+        { JOB; s=$?; date; exit $s; } & wait $! =>
+        JOB & wait $! || true                  =>
+        for d in a b; do JOB $d & wait $!; done => last round
+        { /opt/b || exit 1; } & JOB            => wait for the job
+        /opt/tunnel & JOB                      => no helper such as a tunnel"#;
     assert_remarks(table);
 }
 
@@ -222,7 +266,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         /opt/check; [ $? = 1 ] && JOB; date    => is the job, keep
         JOB; [ $? = 0 ] && curl https://a      => status of curl too
         /opt/check; if [ $? = 1 ]; then a; fi  => is the job, keep
-        JOB; [ $? = 0 ] && curl https://a/x.php => for a mere ping
+        JOB; [ $? = 0 ] && curl https://a/x.php => for each mere ping
         JOB >o; [ -s o ] && mail ops <o        => is the job, keep
         rsync a b || [ $? -eq 24 ]             =>
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
@@ -394,6 +438,7 @@ fn a_loop_is_pointed_out_unless_each_failed_round_counts() {
         for d in a b; do JOB $d || exit; done  =>
         for d in a b; do JOB $d || true; done  =>
         set -e; for d in a b; do JOB $d; done  =>
+        for d in a b; do JOB $d; s=$?; date; (exit $s); done => last round
         for d in a b; do JOB $d || e=1; done; exit $e =>
         for i in 1 2; do JOB && exit; sleep 9; done; exit 1 =>
         for d in a b; do JOB $d | ts || e=1; done; exit $e => status of ts, not of job

@@ -56,6 +56,8 @@ pub(in crate::crontab) enum Obstacle {
 pub(in crate::crontab) struct Assumptions {
     /// Failures that were hidden begin to count. So none of them may be normal, like that of a check.
     pub has_no_check: bool,
+    /// Whether a script has `set -e`, so that a failure which begins to count also skips what follows it.
+    pub has_errexit: bool,
     /// The programs whose failures stop counting. They must do no work of their own.
     pub only_report: Vec<String>,
 }

@@ -1,10 +1,14 @@
 //! Finds a ping whose failure fails a finished job, in whatever way the script says `JOB && curl URL`.
 
-use super::dry_run::{Effect, effect_of_failure};
+use super::dry_run::{Effect, effect_of_failure, is_sent_in_good_run};
 use super::main_program::{innermost_pipelines, pipelines_with_work};
+use super::names::first_program;
 use super::unclear::may_do_work;
 use super::work::is_own_program;
-use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
+use crate::crontab::read::errexit::mark_errexit;
+use crate::crontab::read::shell::{self, ShellToken};
+use crate::crontab::read::steps::is_among;
+use crate::crontab::read::syntax::{self, AndOr, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
 const PROGRAMS_MAX: usize = 4;
@@ -35,8 +39,47 @@ pub(super) fn job_with_counted_ping<'a, 't>(
         Effect::FailsAtOnce => ping.is_under_errexit,
         Effect::Hidden | Effect::MayBeMeant => false,
     };
-    let ping = later.take(PROGRAMS_MAX).find(fails_job)?;
+    // In `curl URL || curl OTHER`, the second request stands in for the first.
+    let follows_success = |ping: &&Pipeline<'_>| {
+        let previous = pipelines.iter().rfind(|it| start(it) < start(ping));
+        let first_try = previous.filter(|it| ping.runs_on_failure && it.is_ping());
+        is_sent_in_good_run(script, job.tokens, first_try.unwrap_or(ping).tokens)
+    };
+    let ping = (later.take(PROGRAMS_MAX))
+        .filter(follows_success)
+        .find(fails_job)?;
     Some((job, ping))
+}
+
+/// Returns the job and the name of the ping in `set -e; trap 'curl URL/$?' EXIT; JOB`. Under `set -e`, a failure
+/// within the trap replaces the status of the shell.
+pub(super) fn job_with_ping_in_trap<'a, 't>(
+    script: &'a [AndOr<'t>],
+) -> Option<(&'a Pipeline<'t>, String)> {
+    let pipelines = innermost_pipelines(script);
+    let handler = pipelines
+        .iter()
+        .rev()
+        .find_map(|it| handler_of_exit(it.tokens))?;
+    let mut jobs = pipelines_with_work(script).into_iter();
+    let job = jobs.find(|it| it.is_under_errexit)?;
+
+    // The handler runs as if it stood after the job.
+    let tokens = shell::tokens(&format!("./job; {handler}"))?;
+    let mut as_played = syntax::parse(&tokens)?;
+    mark_errexit(&mut as_played, true);
+    let (_, ping) = job_with_counted_ping(&as_played)?;
+    (ping.is_under_errexit).then(|| (job, first_program(ping.tokens)))
+}
+
+fn handler_of_exit(command: &[ShellToken]) -> Option<&str> {
+    let [program, handler, conditions @ ..] = command else {
+        return None;
+    };
+    let is_for_exit = conditions
+        .iter()
+        .any(|it| is_among("0 EXIT exit", &it.text));
+    (program.text == "trap" && is_for_exit).then_some(&handler.text)
 }
 
 fn start(pipeline: &Pipeline<'_>) -> usize {

@@ -70,6 +70,18 @@ pub(super) fn effect_of_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Eff
     effects.into_iter().max().unwrap_or(Effect::MayBeMeant)
 }
 
+/// Returns whether a message, such as a ping, may be sent although the job has succeeded.
+pub(super) fn is_sent_in_good_run(
+    script: &[AndOr<'_>],
+    job: &[ShellToken],
+    message: &[ShellToken],
+) -> bool {
+    let mut runs = good_runs(End::Script, job)
+        .into_iter()
+        .map(|it| play(script, it));
+    runs.any(|run| run.messages.contains(&message[0].span.start))
+}
+
 fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {
     let is_ignored =
         bad_run.chosen_exit.is_some() || bad_run.calls_of_true > good_run.calls_of_true;

@@ -35,14 +35,13 @@ pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option
     None
 }
 
-/// A dry run does not follow a status through `wait`, nor through `s=$(JOB; echo $?)`.
+/// A dry run does not follow a status through `s=$(JOB; echo $?)`.
 fn has_status_from_elsewhere(command: &AndOr<'_>) -> bool {
     let prints_status = |word: &ShellToken| {
         let mut inner = substitutions(&word.text).into_iter().flatten();
         word.is_assignment() && inner.any(|it| it.text == "$?")
     };
-    steps(command.tokens).iter().any(|it| it.is_one_of("wait"))
-        || command.tokens.iter().any(prints_status)
+    command.tokens.iter().any(prints_status)
 }
 
 fn words(pipeline: &Pipeline<'_>) -> Vec<String> {

@@ -25,16 +25,22 @@ pub(super) fn position_of_reported_job(list: &[AndOr<'_>]) -> Option<usize> {
 pub(super) fn main_pipeline<'a, 't>(job: &'a AndOr<'t>) -> Option<&'a Pipeline<'t>> {
     // Of equal ones, `max_by_key` takes the last.
     let work = job.parts().work.iter().rev().max_by_key(|it| it.role())?;
-    let within = |list: &'a [AndOr<'t>]| main_pipeline(&list[position_of_work(list)?]);
-    let inner = match &work.commands[..] {
-        [only] => match &only.kind {
-            CommandKind::Braces(list) => within(list),
-            CommandKind::Compound(branches) => branches.iter().find_map(|it| within(&it.body)),
-            CommandKind::Simple | CommandKind::Subshell(_) => None,
-        },
-        _ => None,
+    main_command_of_group(work)
+        .and_then(main_pipeline)
+        .or(Some(work))
+}
+
+/// Returns the command with the main program within braces, a branch or a loop, if the same shell runs that.
+pub(super) fn main_command_of_group<'a, 't>(group: &'a Pipeline<'t>) -> Option<&'a AndOr<'t>> {
+    let within = |list: &'a [AndOr<'t>]| Some(&list[position_of_work(list)?]);
+    let [only] = &group.commands[..] else {
+        return None;
     };
-    inner.or(Some(work))
+    match &only.kind {
+        CommandKind::Braces(list) => within(list),
+        CommandKind::Compound(branches) => branches.iter().find_map(|it| within(&it.body)),
+        CommandKind::Simple | CommandKind::Subshell(_) => None,
+    }
 }
 
 /// Returns the innermost pipelines of a list that do work, even those that are conditions.

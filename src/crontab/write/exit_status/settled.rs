@@ -5,7 +5,8 @@ use std::ops::Range;
 use super::dry_run::failure_counts_after;
 use super::exit::is_exit;
 use super::main_program::{
-    is_work, main_pipeline, pipelines_with_work, position_of_reported_job, reads_status,
+    is_work, main_command_of_group, main_pipeline, pipelines_with_work, position_of_reported_job,
+    reads_status,
 };
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
@@ -14,11 +15,17 @@ use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// Splits a list after each `exit` that settles the status of what precedes it, if more work follows. The one
 /// in `CHECK || exit 0; JOB` does. The one in `JOB; cd DIR || exit 1; JOB2` says nothing about JOB.
+/// Under `set -e`, `JOB; JOB2` means `JOB || exit; JOB2`, which matters if both are the user's own programs.
 pub(super) fn sections(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> Vec<Range<usize>> {
     let last_work = list.iter().rposition(is_work);
     let mut sections = Vec::new();
     let mut start = 0;
-    for at in (0..last_work.unwrap_or(0)).filter(|at| exits(&list[*at])) {
+    let last_job = list.iter().rposition(|it| it.role() == Role::Job);
+    let may_end_shell = |&at: &usize| {
+        let precedes_other_job = list[at].role() == Role::Job && Some(at) < last_job;
+        exits(&list[at]) || (precedes_other_job && errexit_stops_at(&list[at]))
+    };
+    for at in (0..last_work.unwrap_or(0)).filter(may_end_shell) {
         let section = &list[start..=at];
         let is_settled = position_of_reported_job(section).is_none_or(|main| {
             main + 1 == section.len() || sets_status_itself(&section[main..], script)
@@ -34,7 +41,7 @@ pub(super) fn sections(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> Vec<Range<us
 
 /// Returns whether a command may end the shell that runs it.
 pub(super) fn exits(command: &AndOr<'_>) -> bool {
-    command.pipelines.iter().any(pipeline_exits)
+    command.ampersand.is_none() && command.pipelines.iter().any(pipeline_exits)
 }
 
 fn pipeline_exits(pipeline: &Pipeline<'_>) -> bool {
@@ -52,10 +59,17 @@ fn pipeline_exits(pipeline: &Pipeline<'_>) -> bool {
 
 /// Returns whether `set -e` ends the shell after a failure of the job, or else of its last handler.
 pub(super) fn errexit_stops_at(job: &AndOr<'_>) -> bool {
+    if job.ampersand.is_some() {
+        return false;
+    }
     let parts = job.parts();
-    let ends_with_work = parts.work.len() + parts.pings.len() == 1;
-    job.pipelines.last().is_some_and(|it| it.is_under_errexit)
-        && (ends_with_work || !parts.handlers.is_empty())
+    if let Some(last) = parts.handlers.last() {
+        return last.is_under_errexit;
+    }
+    let ([work], []) = (parts.work, parts.pings) else {
+        return false;
+    };
+    main_command_of_group(work).map_or(work.is_under_errexit, errexit_stops_at)
 }
 
 /// Returns whether the last command of a list declares that no failure counts.
@@ -128,7 +142,9 @@ fn keeps_status(list: &[AndOr<'_>], script: &[AndOr<'_>]) -> bool {
             .filter(|_| job.parts().handlers.is_empty() && job.parts().work.len() > 1),
         other_job.and_then(|pair| pair[0].pipelines.last()),
     ];
+    // That `set -e` stops at the second program in `JOB && JOB2` says nothing about the first.
     (failures.into_iter().flatten())
+        .filter(|failure| !failure.is_under_errexit)
         .any(|failure| failure_counts_after(list, script, failure.tokens))
 }
 

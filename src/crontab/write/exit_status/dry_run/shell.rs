@@ -17,12 +17,16 @@ const ROUNDS: usize = 2;
 /// ones would multiply them.
 const SPARE_ROUNDS: usize = 20;
 
+/// The values of `$!`.
+const PID_OF_JOB: &str = "100";
+const OTHER_PID: &str = "200";
+
 /// How far a script is played.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum End {
     /// Through the command that ends at this offset, in a list that has the job.
     Command(usize),
-    /// To the end of the script, or of the subshell that the job stands in: parentheses, a part of a pipe, or `… &`.
+    /// To the end of the script, or of the parentheses or the part of a pipe that the job stands in.
     ShellOfJob,
     Script,
 }
@@ -83,6 +87,8 @@ struct Shell {
     outcome: Outcome,
     spare_rounds: usize,
     is_in_condition: bool,
+    /// The status of a job that was started with `&` and has failed, until `wait` takes it. Otherwise 0.
+    failure_in_background: i64,
 }
 
 pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
@@ -92,6 +98,7 @@ pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
         outcome: Outcome::default(),
         spare_rounds: SPARE_ROUNDS,
         is_in_condition: false,
+        failure_in_background: 0,
     };
     // Whichever way a shell ends, it has the status of its last command.
     _ = shell.list(script);
@@ -131,16 +138,40 @@ impl Shell {
 
     fn commands(&mut self, list: &[AndOr<'_>]) -> Flow {
         for and_or in list {
-            if and_or.ampersand.is_none() {
-                self.and_or(and_or)?;
-                continue;
+            match and_or.ampersand {
+                Some(_) => self.start_in_background(and_or)?,
+                None => self.and_or(and_or)?,
             }
-            if self.has_job(and_or.tokens) {
-                self.subshell(and_or.tokens, |shell| shell.and_or(and_or))?;
-            }
-            self.end_with(0)?;
         }
         Continue(())
+    }
+
+    fn start_in_background(&mut self, and_or: &AndOr<'_>) -> Flow {
+        let pid = if self.has_job(and_or.tokens) {
+            let outer = self.variables.clone();
+            if let Break(Leave::Script) = self.and_or(and_or) {
+                return Break(Leave::Script);
+            }
+            let status = std::mem::replace(&mut self.variables, outer).last_status;
+            self.failure_in_background = self.failure_in_background.max(status);
+            self.outcome.chosen_exit = None;
+            PID_OF_JOB
+        } else {
+            OTHER_PID
+        };
+        self.variables.set("!", Some(pid.to_owned()));
+        self.end_with(0)
+    }
+
+    /// Without an operand, `wait` succeeds. One whose value is unknown may well be the job.
+    fn wait(&mut self, step: &ShellStep) -> i64 {
+        let last_operand = step.words[1..].last();
+        let may_be_job = |word| self.variables.value_of(word).as_deref() != Some(OTHER_PID);
+        if last_operand.is_some_and(may_be_job) {
+            std::mem::take(&mut self.failure_in_background)
+        } else {
+            0
+        }
     }
 
     fn and_or(&mut self, and_or: &AndOr<'_>) -> Flow {
@@ -324,6 +355,7 @@ impl Shell {
             "exit" => (self.exit(&step), Break(Leave::Shell)),
             "break" => (0, Break(Leave::Loop)),
             "continue" => (0, Break(Leave::Round)),
+            "wait" => (self.wait(&step), Continue(())),
             "unset" => {
                 for name in step.operands() {
                     self.variables.set(name, Some(String::new()));

@@ -129,7 +129,7 @@ pub(super) fn expression_in(word: &str) -> Option<&str> {
 }
 
 fn split_name(text: &str) -> (&str, &str) {
-    if text.starts_with('?') {
+    if text.starts_with(['?', '!']) {
         return text.split_at(1);
     }
     text.split_at(

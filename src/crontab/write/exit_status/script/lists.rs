@@ -2,7 +2,7 @@
 
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{keeps_failure_of_condition, reports_on_job};
-use super::super::dry_run::{Rounds, failure_counts};
+use super::super::dry_run::{Effect, Rounds, effect_of_failure, failure_counts};
 use super::super::later::{Fate, can_add_status, fate_of_status};
 use super::super::main_program::{main_pipeline, position_of_reported_job};
 use super::super::names::{first_program, name_of_last_status, name_of_work};
@@ -57,11 +57,7 @@ impl Script<'_, '_> {
             return;
         }
         if job.ampersand.is_some() {
-            let waits_for_job = |step: &ShellStep| step.is_one_of("wait") && step.words.len() > 1;
-            if !later
-                .iter()
-                .any(|it| steps(it.tokens).iter().any(waits_for_job))
-            {
+            if !self.is_awaited(job) {
                 let job = name_of_work(job);
                 self.found(Cause::Background { job });
                 self.give_up(Obstacle::Parallel);
@@ -138,9 +134,18 @@ impl Script<'_, '_> {
         self.edits.insert(end, format!("{separator} {exit}"));
     }
 
+    /// Returns whether the script waits for a job in the background, and then acts on its failure.
+    fn is_awaited(&self, job: &AndOr<'_>) -> bool {
+        let waits_for_pid = |step: ShellStep| step.is_one_of("wait") && step.words.len() > 1;
+        let is_hidden =
+            |it: &Pipeline<'_>| effect_of_failure(self.commands, it.tokens) == Effect::Hidden;
+        (self.commands.iter().flat_map(|it| steps(it.tokens))).any(waits_for_pid)
+            && !main_pipeline(job).is_some_and(is_hidden)
+    }
+
     /// Removes the `&` after the last command of a list.
     fn background(&mut self, job: &AndOr<'_>) {
-        let Some(ampersand) = job.ampersand else {
+        let Some(ampersand) = job.ampersand.filter(|_| !self.is_awaited(job)) else {
             return;
         };
         self.found(Cause::Background {

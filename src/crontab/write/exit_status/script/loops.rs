@@ -79,7 +79,8 @@ impl Script<'_, '_> {
     /// Returns whether a `round`, which begins with the job, says by itself what a failure is to mean.
     fn settles_each_round(&self, round: &[AndOr<'_>]) -> bool {
         errexit_stops_at(&round[0])
-            || sets_status_itself(round, self.commands)
+            // Without an `exit`, the next round replaces the status that this one has kept.
+            || (round.iter().any(exits) && sets_status_itself(round, self.commands))
             || round.last().is_some_and(ignores_all_failures)
     }
 

@@ -3,7 +3,7 @@
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
-use super::super::counted_ping::job_with_counted_ping;
+use super::super::counted_ping::{job_with_counted_ping, job_with_ping_in_trap};
 use super::super::hidden_failure::job_with_hidden_failure;
 use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
@@ -54,6 +54,7 @@ impl<'s, 'a> Script<'s, 'a> {
             return;
         };
         let has_errexit = mark_errexit(&mut list, call.has_errexit());
+        self.context.assumptions.has_errexit |= has_errexit;
         let written = &self.text[call.script.span.clone()];
         let is_replaced_early = shell::with_variable_for_status(written, self.variable) != written;
         // In `JOB; sh -c "notify $?"`, that is intended.
@@ -134,10 +135,14 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     fn look_for_other_counted_ping(&mut self) {
-        if self.context.cause.is_none()
-            && let Some((job, ping)) = job_with_counted_ping(self.commands)
-        {
-            let (job, by) = (main_program(&job.commands[0]), first_program(ping.tokens));
+        if self.context.cause.is_some() {
+            return;
+        }
+        let counted = job_with_counted_ping(self.commands)
+            .map(|(job, ping)| (job, first_program(ping.tokens)))
+            .or_else(|| job_with_ping_in_trap(self.commands));
+        if let Some((job, by)) = counted {
+            let job = main_program(&job.commands[0]);
             self.found(Cause::Ping { job, by });
             self.give_up(Obstacle::UnclearIntent);
         }
