@@ -135,7 +135,8 @@ fn describe(wrong: &WrongStatus) -> String {
         }
         Err(Obstacle::Parallel) => {
             "if that is a job, and no helper such as a tunnel, give each program an entry of its own, \
-             or keep the key and wait for the job: JOB & p=$!; …; wait $p"
+             or keep the key and, in place of any other wait, wait for each job by its pid: \
+             JOB & p=$!; JOB2 & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; …; exit $s"
                 .to_owned()
         }
         Err(Obstacle::OtherShell { program, has_pipe }) => {
@@ -167,7 +168,9 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     if wrong.assumptions.has_no_check {
         conditions.push("no part of the command fails in a good run".to_owned());
         if wrong.assumptions.has_errexit {
-            conditions.push("set -e may skip the rest after any failure".to_owned());
+            conditions.push(
+                "no command has to run after a failure, which set -e would prevent".to_owned(),
+            );
         }
     }
     match &wrong.assumptions.only_report[..] {

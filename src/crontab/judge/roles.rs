@@ -157,7 +157,9 @@ fn highest(roles: impl Iterator<Item = Role>) -> Role {
 }
 
 pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> Role {
-    let is_of_shell = is_built_in(&step.words[0].text) || is_preparation(&step.words);
+    let is_own = !step.is_of_system() || step.script().starts_with("/usr/local/");
+    // `/opt/export` only shares the name of a preparation.
+    let is_of_shell = is_built_in(&step.words[0].text) || (is_preparation(&step.words) && !is_own);
     let is_filter = FILTERS.contains(&step.program());
     if is_of_shell || is_filter || step.is_one_of("break continue date seq") || is_test(step) {
         return Role::Incidental;
@@ -165,7 +167,6 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> R
     if step.is_one_of("curl wget") && !writes_file && !transfers_file(step) {
         return Role::Ping;
     }
-    let is_own = !step.is_of_system() || step.script().starts_with("/usr/local/");
     let is_interpreted = step.script() != step.words[0].text;
     let keeps_output = writes_file && step.operands().next().is_some();
     if is_own || is_interpreted || keeps_output {

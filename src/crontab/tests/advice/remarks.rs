@@ -20,6 +20,7 @@ fn assert_remarks(table: &'static str) {
 fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
     let table = r#"
         JOB | gzip | logger                    => status of logger, not of job
+        /opt/export; date                      => status of date, not of export
         php a.php; php b.php                   => status of b.php, not of a.php
         rsync a b; rsync c d                   => of the last rsync, not of the first
         JOB &                                  => of the shell, not of job in the background
@@ -208,7 +209,7 @@ fn set_e_counts_only_where_the_shell_applies_it() {
         JOB; set -e; date                      => status of date, not of job
         (set -e; JOB; date); echo done         => status of echo, not of job
         set -e; { JOB; date; } || exit 1       => status of date, not of job
-        set -e; { JOB; date; } || echo failed  => is the job, keep
+        set -e; { JOB; date; } || echo failed  => into a script
         set -e; { JOB && /opt/b; } >log; date  => status of date, not of job
         set -e; ( JOB && echo ok ); date       =>
         set -e; { JOB; date; } >log 2>&1; echo done =>
@@ -224,7 +225,9 @@ fn set_e_counts_only_where_the_shell_applies_it() {
         set -e; trap 'curl u/$?' EXIT; JOB     => status of curl too
         set -e; trap 'curl u/$? || true' EXIT; JOB =>
         set -e; trap '[ $? = 0 ] || curl u' EXIT; JOB =>
-        trap 'curl u/$?' EXIT; JOB             =>
+        set -e; trap '$ok || curl u' EXIT; ok=false; JOB; ok=true =>
+        trap 'curl u/$?' EXIT; (set -e; JOB)   =>
+        set -e; pg_dump a >f; curl -T f https://a/ => HTTP error
         2>/dev/null set -e; JOB; date          =>";
     assert_remarks(table);
 }
@@ -234,7 +237,9 @@ fn advice_under_set_e_does_not_skip_later_commands_unasked() {
     let table = "
         set -e; JOB || logger failed; /opt/b   => into a script
         set -e; JOB || s=$?; mail -s $s ops    => into a script
-        set -e; JOB | tee log; mail ops <log   => set -e may skip the rest
+        /opt/b; (set -e; JOB; rm -f a)         => into a script
+        set -e; d=$(cd /a; pwd); JOB $d | ts   => into a script
+        set -e; JOB | tee log; mail ops <log   => which set -e would prevent
         set -e; for d in `/opt/list`; do JOB $d; done; date => || exit; for";
     assert_remarks(table);
 }
@@ -243,8 +248,8 @@ fn advice_under_set_e_does_not_skip_later_commands_unasked() {
 fn the_status_of_a_job_in_the_background_is_followed_through_wait() {
     let table = r#"
         JOB & p=$!; date; wait $p              =>
-        JOB & p=$!; wait $p; date              => wait for the job
-        JOB & p=$!; /opt/b & q=$!; wait $p; wait $q => wait for the job
+        JOB & p=$!; wait $p; date              => wait for each job
+        JOB & p=$!; /opt/b & q=$!; wait $p; wait $q => wait for each job
         JOB & p=$!; /opt/b & q=$!; wait $p && wait $q =>
         set -e; JOB & p=$!; wait $p; curl u    => status of curl too
         s=0; for d in a b; do JOB $d & p="$p $!"; done; for i in $p; do wait $i || s=1; done; exit $s =>
@@ -254,7 +259,11 @@ fn the_status_of_a_job_in_the_background_is_followed_through_wait() {
         { JOB; s=$?; date; exit $s; } & wait $! =>
         JOB & wait $! || true                  =>
         for d in a b; do JOB $d & wait $!; done => last round
-        { /opt/b || exit 1; } & JOB            => wait for the job
+        { /opt/b || exit 1; } & JOB            => wait for each job
+        for d in a b; do JOB $d & p="$p $!"; done; wait $p => last round
+        for d in a b; do JOB $d & done; wait $(jobs -p) => in the background
+        JOB & p=$!; /opt/b & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; /opt/c; exit $s =>
+        set -e; { JOB & wait $!; } >log; date  =>
         /opt/tunnel & JOB                      => no helper such as a tunnel"#;
     assert_remarks(table);
 }

@@ -1,20 +1,28 @@
 //! Finds a ping whose failure fails a finished job, in whatever way the script says `JOB && curl URL`.
 
+use super::cause::Cause;
 use super::dry_run::{Effect, effect_of_failure, is_sent_in_good_run};
 use super::main_program::{innermost_pipelines, pipelines_with_work};
-use super::names::first_program;
+use super::names::{first_program, main_program};
 use super::unclear::may_do_work;
 use super::work::is_own_program;
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::is_among;
+use crate::crontab::read::steps::{ShellCall, is_among};
 use crate::crontab::read::syntax::{self, AndOr, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
 const PROGRAMS_MAX: usize = 4;
 
+/// Returns the cause if a ping fails a finished job, either in the script or in its trap for EXIT.
+pub(super) fn counted_ping(script: &[AndOr<'_>], call: &ShellCall) -> Option<Cause> {
+    job_with_counted_ping(script)
+        .map(cause)
+        .or_else(|| ping_in_trap(script, call))
+}
+
 /// Returns the job and the ping, as in `if JOB; then curl URL; else exit 1; fi` and `JOB || exit; curl URL`.
-pub(super) fn job_with_counted_ping<'a, 't>(
+fn job_with_counted_ping<'a, 't>(
     script: &'a [AndOr<'t>],
 ) -> Option<(&'a Pipeline<'t>, &'a Pipeline<'t>)> {
     let pipelines = innermost_pipelines(script);
@@ -51,25 +59,24 @@ pub(super) fn job_with_counted_ping<'a, 't>(
     Some((job, ping))
 }
 
-/// Returns the job and the name of the ping in `set -e; trap 'curl URL/$?' EXIT; JOB`. Under `set -e`, a failure
-/// within the trap replaces the status of the shell.
-pub(super) fn job_with_ping_in_trap<'a, 't>(
-    script: &'a [AndOr<'t>],
-) -> Option<(&'a Pipeline<'t>, String)> {
-    let pipelines = innermost_pipelines(script);
-    let handler = pipelines
-        .iter()
-        .rev()
-        .find_map(|it| handler_of_exit(it.tokens))?;
-    let mut jobs = pipelines_with_work(script).into_iter();
-    let job = jobs.find(|it| it.is_under_errexit)?;
+/// As in `set -e; trap 'curl URL/$?' EXIT; JOB`. The handler runs as if it stood at the end of the script, but
+/// its failure counts only under `set -e`.
+fn ping_in_trap(script: &[AndOr<'_>], call: &ShellCall) -> Option<Cause> {
+    let mut from_end = innermost_pipelines(script).into_iter().rev();
+    let handler = from_end.find_map(|it| handler_of_exit(it.tokens))?;
+    let commands = call.script.text.trim_end_matches([';', ' ']);
+    let tokens = shell::tokens(&format!("{commands}; {handler}"))?;
+    let mut with_handler = syntax::parse(&tokens)?;
+    mark_errexit(&mut with_handler, call.has_errexit());
+    let found = job_with_counted_ping(&with_handler);
+    found.filter(|(_, ping)| ping.is_under_errexit).map(cause)
+}
 
-    // The handler runs as if it stood after the job.
-    let tokens = shell::tokens(&format!("./job; {handler}"))?;
-    let mut as_played = syntax::parse(&tokens)?;
-    mark_errexit(&mut as_played, true);
-    let (_, ping) = job_with_counted_ping(&as_played)?;
-    (ping.is_under_errexit).then(|| (job, first_program(ping.tokens)))
+fn cause((job, ping): (&Pipeline<'_>, &Pipeline<'_>)) -> Cause {
+    Cause::Ping {
+        job: main_program(&job.commands[0]),
+        by: first_program(ping.tokens),
+    }
 }
 
 fn handler_of_exit(command: &[ShellToken]) -> Option<&str> {

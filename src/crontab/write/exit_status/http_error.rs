@@ -4,12 +4,13 @@ use super::cause::Cause;
 use super::conditions::has_only_requests;
 use super::curl::{has_option, ignored_errors};
 use super::dry_run::{Rounds, failure_counts};
+use super::main_program::innermost_pipelines;
 use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, names_file};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps};
-use crate::crontab::read::syntax::{self, AndOr};
+use crate::crontab::read::syntax::{self, AndOr, Pipeline, span_of};
 
 /// After other work, most requests may be pings, even if they send a log or save the answer. A ping
 /// must not get `--fail`, or the finished job would run again.
@@ -27,18 +28,24 @@ pub(super) fn hidden_http_error(command: &[ShellToken]) -> Option<Cause> {
             .get(at + 1)
             .is_some_and(|next| next.is_one_of("true :"));
         let cause = ignored_errors(&steps[at]).filter(|_| !is_declared)?;
-        let is_work = uploads_result(&steps, at)
+        let is_work = uploads_result(&list, &steps, at)
             || (!may_follow_job && is_first_work(&steps, at))
             || is_further_work(&list, &steps, at);
         is_work.then_some(cause)
     })
 }
 
-/// As in `JOB && curl -T FILE URL` and `JOB | curl -T - URL`.
-fn uploads_result(command: &[ShellStep], at: usize) -> bool {
-    let before = command[..at].last();
-    has_option(command[at].arguments(), "-T --upload-file")
-        && before.is_some_and(|step| is_among("&& |", &step.operator_after))
+/// As in `JOB && curl -T FILE URL`, `set -e; JOB; curl -T FILE URL` and `JOB | curl -T - URL`.
+fn uploads_result(script: &[AndOr<'_>], command: &[ShellStep], at: usize) -> bool {
+    let (before, request) = (command[..at].last(), &command[at]);
+    let start = request.words[0].span.start;
+    let is_under_errexit =
+        |it: &Pipeline<'_>| it.is_under_errexit && span_of(it.tokens).contains(&start);
+    has_option(request.arguments(), "-T --upload-file")
+        && (before.is_some_and(|step| is_among("&& |", &step.operator_after))
+            || innermost_pipelines(script)
+                .into_iter()
+                .any(is_under_errexit))
 }
 
 /// As in `JOB; s=$?; curl URL/import.php || s=$?; exit $s`. Its author wants its failure to count.

@@ -45,7 +45,7 @@ pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
 }
 
 /// Returns whether bash may read a script in another way than dash has.
-pub(super) fn differs_in_bash(script: &str) -> bool {
+pub(super) fn differs_in_bash(script: &str, has_errexit: bool) -> bool {
     // The `echo` of dash expands sequences such as `\n`.
     let mut escaped = script.split('\\').skip(1);
     let has_sequence = escaped.any(|rest| rest.starts_with(char::is_alphanumeric));
@@ -61,10 +61,16 @@ pub(super) fn differs_in_bash(script: &str) -> bool {
             .split(' ')
             .any(|it| name.starts_with(it))
     };
+    // bash turns `set -e` off within `$(A; B)`.
+    let substitutes_list = |word: &ShellToken| {
+        (shell::substitutions(&word.text).iter().flatten()).any(|it| it.is(&[";"]))
+    };
+    let words = shell::tokens(script).unwrap_or_default();
     (script.contains("echo") && has_sequence)
         || script.split('$').skip(1).any(is_set_by_bash)
         || forms_of_bash.iter().any(|form| script.contains(form))
-        || shell::tokens(script).is_some_and(|words| words.iter().any(has_alternatives))
+        || words.iter().any(has_alternatives)
+        || (has_errexit && words.iter().any(substitutes_list))
 }
 
 fn would_fail(step: &ShellStep) -> bool {

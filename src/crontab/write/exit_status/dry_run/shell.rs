@@ -17,10 +17,6 @@ const ROUNDS: usize = 2;
 /// ones would multiply them.
 const SPARE_ROUNDS: usize = 20;
 
-/// The values of `$!`.
-const PID_OF_JOB: &str = "100";
-const OTHER_PID: &str = "200";
-
 /// How far a script is played.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum End {
@@ -87,8 +83,10 @@ struct Shell {
     outcome: Outcome,
     spare_rounds: usize,
     is_in_condition: bool,
-    /// The status of a job that was started with `&` and has failed, until `wait` takes it. Otherwise 0.
-    failure_in_background: i64,
+    /// The status of each command that was started with `&`, until `wait` takes it. Its position is its pid.
+    background: Vec<i64>,
+    /// Whether the script uses `$!` anywhere.
+    keeps_pids: bool,
 }
 
 pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
@@ -98,7 +96,8 @@ pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
         outcome: Outcome::default(),
         spare_rounds: SPARE_ROUNDS,
         is_in_condition: false,
-        failure_in_background: 0,
+        background: Vec::new(),
+        keeps_pids: (script.iter().flat_map(|it| it.tokens)).any(|word| word.text.contains("$!")),
     };
     // Whichever way a shell ends, it has the status of its last command.
     _ = shell.list(script);
@@ -147,31 +146,34 @@ impl Shell {
     }
 
     fn start_in_background(&mut self, and_or: &AndOr<'_>) -> Flow {
-        let pid = if self.has_job(and_or.tokens) {
+        let mut status = 0;
+        if self.has_job(and_or.tokens) {
             let outer = self.variables.clone();
             if let Break(Leave::Script) = self.and_or(and_or) {
                 return Break(Leave::Script);
             }
-            let status = std::mem::replace(&mut self.variables, outer).last_status;
-            self.failure_in_background = self.failure_in_background.max(status);
+            status = std::mem::replace(&mut self.variables, outer).last_status;
             self.outcome.chosen_exit = None;
-            PID_OF_JOB
-        } else {
-            OTHER_PID
-        };
-        self.variables.set("!", Some(pid.to_owned()));
+        }
+        let pid = self.background.len();
+        self.background.push(status);
+        self.variables.set("!", Some(pid.to_string()));
         self.end_with(0)
     }
 
-    /// Without an operand, `wait` succeeds. One whose value is unknown may well be the job.
+    /// `wait` has the status of its last operand, and succeeds without one.
     fn wait(&mut self, step: &ShellStep) -> i64 {
-        let last_operand = step.words[1..].last();
-        let may_be_job = |word| self.variables.value_of(word).as_deref() != Some(OTHER_PID);
-        if last_operand.is_some_and(may_be_job) {
-            std::mem::take(&mut self.failure_in_background)
-        } else {
-            0
-        }
+        let Some(operand) = step.words[1..].last() else {
+            return 0;
+        };
+        let pids = self.variables.value_of(operand).unwrap_or_default();
+        let last_pid = pids.split(' ').next_back().and_then(|it| it.parse().ok());
+        // An operand such as `%1`, or the variable of a loop, may well be the job. `$(jobs -p)` is empty in dash.
+        let may_be_job = operand.kind == TokenKind::Literal || self.keeps_pids;
+        let failed = self.background.iter().position(|status| *status != 0);
+        let pid: Option<usize> = last_pid.or(failed.filter(|_| may_be_job));
+        pid.and_then(|it| self.background.get_mut(it))
+            .map_or(0, std::mem::take)
     }
 
     fn and_or(&mut self, and_or: &AndOr<'_>) -> Flow {

@@ -64,9 +64,10 @@ impl Script<'_, '_> {
             }
             return;
         }
+        let needs_dry_run = uses_any_variable(later) || self.has_errexit;
         let is_settled = sets_status_itself(&list[main..], self.commands)
             // As in `{ JOB; s=$?; } >LOG; exit $s`.
-            || (uses_any_variable(later) && self.failure_counts(main_pipeline(job), Rounds::All))
+            || (needs_dry_run && self.failure_counts(main_pipeline(job), Rounds::All))
             // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.
             || (list[..=main].iter()).any(|it| keeps_failure_of_condition(it, self.commands));
         if is_settled && has_assignment_for_failure(job) {
@@ -88,9 +89,12 @@ impl Script<'_, '_> {
         if single_out_status(later.iter().map(|it| it.tokens)) {
             self.give_up(Obstacle::SpecialStatus);
         }
+        // A `|| s=$?` after a later command would turn `set -e` off for it, and for all within it.
+        if self.has_errexit {
+            self.give_up(Obstacle::TooIntricate);
+        }
         // An `exit` would come before the one that returns the job's status.
         if list[main..].iter().any(exits)
-            || self.has_errexit
             || job.parts().is_guarded()
             || tests_before_program(later)
             || !is_clearly_the_job(job, later)

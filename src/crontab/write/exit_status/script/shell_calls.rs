@@ -3,7 +3,7 @@
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
-use super::super::counted_ping::{job_with_counted_ping, job_with_ping_in_trap};
+use super::super::counted_ping::counted_ping;
 use super::super::hidden_failure::job_with_hidden_failure;
 use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
@@ -95,9 +95,9 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         inner.list(&list, position);
         inner.look_for_other_hidden_failure();
-        inner.look_for_other_counted_ping();
+        inner.look_for_other_counted_ping(call);
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
-        if needs_pipefail && is_dash && differs_in_bash(text) {
+        if needs_pipefail && is_dash && differs_in_bash(text, has_errexit) {
             self.give_up(Obstacle::TooIntricate);
         }
 
@@ -134,16 +134,11 @@ impl<'s, 'a> Script<'s, 'a> {
         }
     }
 
-    fn look_for_other_counted_ping(&mut self) {
-        if self.context.cause.is_some() {
-            return;
-        }
-        let counted = job_with_counted_ping(self.commands)
-            .map(|(job, ping)| (job, first_program(ping.tokens)))
-            .or_else(|| job_with_ping_in_trap(self.commands));
-        if let Some((job, by)) = counted {
-            let job = main_program(&job.commands[0]);
-            self.found(Cause::Ping { job, by });
+    fn look_for_other_counted_ping(&mut self, call: &ShellCall) {
+        if self.context.cause.is_none()
+            && let Some(cause) = counted_ping(self.commands, call)
+        {
+            self.found(cause);
             self.give_up(Obstacle::UnclearIntent);
         }
     }
