@@ -134,10 +134,14 @@ fn describe(wrong: &WrongStatus) -> String {
                 .to_owned()
         }
         Err(Obstacle::Parallel) => {
-            "if that is a job, and no helper such as a tunnel, give each program an entry of its own, \
-             or keep the key and, in place of any other wait, wait for each job by its pid: \
-             JOB & p=$!; JOB2 & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; …; exit $s"
-                .to_owned()
+            let mut text = "if that is a job, and not a helper such as a tunnel, give each program an \
+                 entry of its own, or keep the key and, in place of any other wait, wait for each job \
+                 by its pid: JOB & p=$!; JOB2 & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; …; exit $s"
+                .to_owned();
+            if !wrong.assumptions.has_errexit {
+                text += ", with || s=$? after each later command whose failure is to count too";
+            }
+            text
         }
         Err(Obstacle::OtherShell { program, has_pipe }) => {
             let mut text = format!(

@@ -220,7 +220,7 @@ fn set_e_counts_only_where_the_shell_applies_it() {
         set -e; JOB; rm -f a || echo failed    =>
         set -e; df | mail ops; JOB             =>
         set -e; curl u & JOB; curl v &         =>
-        set -e; /opt/tunnel & JOB; date        => no helper
+        set -e; /opt/tunnel & JOB; date        => not a helper
         set -e; JOB || { s=$?; curl u; exit $s; } =>
         set -e; trap 'curl u/$?' EXIT; JOB     => status of curl too
         set -e; trap 'curl u/$? || true' EXIT; JOB =>
@@ -262,9 +262,10 @@ fn the_status_of_a_job_in_the_background_is_followed_through_wait() {
         { /opt/b || exit 1; } & JOB            => wait for each job
         for d in a b; do JOB $d & p="$p $!"; done; wait $p => last round
         for d in a b; do JOB $d & done; wait $(jobs -p) => in the background
-        JOB & p=$!; /opt/b & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; /opt/c; exit $s =>
+        JOB & p=$!; /opt/b & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; /opt/c || s=$?; exit $s =>
+        JOB & /opt/b & wait; /opt/c            => after each later command
         set -e; { JOB & wait $!; } >log; date  =>
-        /opt/tunnel & JOB                      => no helper such as a tunnel"#;
+        /opt/tunnel & JOB                      => not a helper such as a tunnel"#;
     assert_remarks(table);
 }
 
