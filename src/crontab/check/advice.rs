@@ -19,8 +19,8 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
-const KEEP_STATUS: &str = "JOB; s=$?; …; exit $s, with $s in place of the next $?, and with || s=$? \
-                           after each later command whose failure is to count too";
+const COUNT_LATER_FAILURES: &str =
+    "with || s=$? after each later command whose failure is to count too";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -74,6 +74,9 @@ fn describe(wrong: &WrongStatus) -> String {
         }
         Cause::Hidden { job } => {
             format!("the exit status of the command is 0 even if {job} fails, {HIDDEN}")
+        }
+        Cause::Trap { job } => {
+            format!("dblock sees the exit status of the trap for EXIT, not of {job}, {HIDDEN}")
         }
         Cause::Loop { job } => {
             format!("dblock sees the exit status of {job} only in the loop's last round, {HIDDEN}")
@@ -139,7 +142,7 @@ fn describe(wrong: &WrongStatus) -> String {
                  by its pid: JOB & p=$!; JOB2 & q=$!; s=0; wait $p || s=$?; wait $q || s=$?; …; exit $s"
                 .to_owned();
             if !wrong.assumptions.has_errexit {
-                text += ", with || s=$? after each later command whose failure is to count too";
+                text += &format!(", {COUNT_LATER_FAILURES}");
             }
             text
         }
@@ -153,6 +156,10 @@ fn describe(wrong: &WrongStatus) -> String {
             }
             text
         }
+        Err(Obstacle::StillHidden { job }) => format!(
+            "keep the key, and move the command into a script that fails if any of its jobs has \
+             failed; {job} may be one of them"
+        ),
         Err(Obstacle::TooIntricate)
             if matches!(wrong.cause, Cause::Loop { .. } | Cause::LostVariable { .. }) =>
         {
@@ -197,6 +204,9 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 
 /// Returns what to do if only the user knows which program is the job.
 fn remedy_in_outline(wrong: &WrongStatus) -> String {
+    let keep_status = &*format!(
+        "JOB; s=$?; …; exit $s, with $s in place of the next $?, and {COUNT_LATER_FAILURES}"
+    );
     let (job, outline) = match &wrong.cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay where it is, and curl must have --fail there; \
@@ -216,6 +226,11 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
                 "if {job} succeeds and prints something in each good run, keep the key, and write \
                  the loop with these braces: {{ list=$(…) {joint} for … in ${{list:?}}; do …; done; }}"
             );
+        }
+        Cause::Trap { .. } => {
+            return "keep the key, and make the trap begin with s=$? and end with exit $s, between \
+                    single quotes; other signals need a trap of their own, which ends with exit 1"
+                .to_owned();
         }
         Cause::HttpError => {
             return "unless that request is only a ping, keep the key, and give curl the option \
@@ -240,16 +255,17 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
         }
         Cause::Handled { job, .. } => (
             job,
-            "JOB || { s=$?; …; exit $s; }; a check goes before that, as CHECK || exit 0",
+            "JOB || { s=$?; …; exit $s; }, unless a later command has to run after a failure too; \
+             a check goes before that, as CHECK || exit 0",
         ),
         Cause::Hidden { job } => (
             job,
             "JOB; s=$?; …; exit $s, with $s in each test of the job's status, and no other exit after the job",
         ),
-        Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), KEEP_STATUS),
+        Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), keep_status),
         Cause::Replaced { job, .. }
         | Cause::Background { job }
-        | Cause::RedirectionOfBash { job } => (job, KEEP_STATUS),
+        | Cause::RedirectionOfBash { job } => (job, keep_status),
     };
     format!("if {job} is the job, keep the key, and exit with its status: {outline}")
 }

@@ -5,7 +5,7 @@ use super::shell::ShellToken;
 use super::steps::steps;
 use super::syntax::{AndOr, Command, CommandKind};
 
-/// Sets `is_under_errexit` in all pipelines of a script. Its shell may have the option from the start, as `sh -e` does.
+/// Notes in each pipeline of a script whether `set -e` applies. Its shell may have the option from the start, as `sh -e` does.
 /// Returns whether the option is on anywhere.
 pub(in crate::crontab) fn mark_errexit(script: &mut [AndOr<'_>], is_on_at_start: bool) -> bool {
     let mut option = Errexit {
@@ -37,6 +37,7 @@ impl Errexit {
                         self.is_on = outer;
                     }
                 }
+                pipeline.leaves_errexit_on = self.is_on;
             }
         }
     }

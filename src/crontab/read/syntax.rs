@@ -34,8 +34,10 @@ pub(in crate::crontab) struct Pipeline<'t> {
     /// Whether it follows `||`.
     pub runs_on_failure: bool,
     pub is_negated: bool,
-    /// Whether `set -e` applies to it. The parser leaves this to `errexit.rs`.
+    /// Whether `set -e` applies to it. The parser leaves this and the next field to `errexit.rs`.
     pub is_under_errexit: bool,
+    /// Whether the option is on after it, even if the shell ignores it there.
+    pub leaves_errexit_on: bool,
     /// Not empty.
     pub commands: Vec<Command<'t>>,
 }
@@ -153,6 +155,7 @@ impl<'t> Parser<'t> {
             runs_on_failure,
             is_negated,
             is_under_errexit: false,
+            leaves_errexit_on: false,
             commands,
         })
     }

@@ -21,8 +21,10 @@ mod pipefail;
 mod script;
 mod settled;
 mod sourced;
+mod trap;
 mod unclear;
 mod variables;
+mod verification;
 mod work;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};

@@ -190,6 +190,11 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB; s=$?; curl -f u || s=$?; exit $s  =>
         JOB || exit 1; curl -f https://a/cron.php =>
         JOB || exit 1; curl -f -T dump u       =>
+        bash -o pipefail -c 'JOB && curl u | logger' => status of curl too
+        bash -o pipefail -c 'JOB && { curl u || true; } | logger' =>
+        JOB | logger && curl u | logger        => with pipefail, curl could
+        set -e; curl u/go | logger; JOB | logger => with pipefail, curl could
+        JOB | logger; curl u | logger          => write instead
         /opt/check || exit 0; curl -f u        =>";
     assert_remarks(table);
 }
@@ -215,26 +220,69 @@ fn set_e_counts_only_where_the_shell_applies_it() {
         set -e; { JOB; date; } >log 2>&1; echo done =>
         set -e; JOB || { logger no; false; }; date =>
         set -e; JOB && /opt/b; { curl u || true; } => not of job
-        set -e; if [ -d a ]; then JOB && /opt/b; fi; date => status of date
+        set -e; if [ -d a ]; then JOB && /opt/b; fi; date => status of date, not of job
         set -e; JOB; /opt/b || echo failed     => if b fails
         set -e; JOB; rm -f a || echo failed    =>
         set -e; df | mail ops; JOB             =>
         set -e; curl u & JOB; curl v &         =>
         set -e; /opt/tunnel & JOB; date        => not a helper
         set -e; JOB || { s=$?; curl u; exit $s; } =>
-        set -e; trap 'curl u/$?' EXIT; JOB     => status of curl too
-        set -e; trap 'curl u/$? || true' EXIT; JOB =>
-        set -e; trap '[ $? = 0 ] || curl u' EXIT; JOB =>
-        set -e; trap '$ok || curl u' EXIT; ok=false; JOB; ok=true =>
-        trap 'curl u/$?' EXIT; (set -e; JOB)   =>
         set -e; pg_dump a >f; curl -T f https://a/ => HTTP error
         2>/dev/null set -e; JOB; date          =>";
     assert_remarks(table);
 }
 
 #[test]
-fn advice_under_set_e_does_not_skip_later_commands_unasked() {
+fn a_trap_for_exit_counts_whichever_way_its_shell_ends() {
     let table = "
+        set -e; trap 'curl u/$?' EXIT; JOB     => status of curl too
+        set -e; trap 'curl u/$?' EXIT; JOB; exit 0 => status of curl too
+        trap 'curl u' 0; set -e; JOB; exit     => status of curl too
+        set -e; trap 'curl u' EXIT; exec >>log; JOB => status of curl too
+        set -e; (trap 'curl u' EXIT; JOB); date => status of curl too
+        set -e; trap 'curl u/$? || true' EXIT; JOB =>
+        set -e; trap '[ $? = 0 ] || curl u' EXIT; JOB =>
+        set -e; trap '$ok || curl u' EXIT; ok=false; JOB; ok=true =>
+        trap 'curl u/$?' EXIT; (set -e; JOB)   =>
+        set -e; trap 'curl u' EXIT; JOB; set +e =>
+        set -e; trap 'curl u/fail' EXIT; JOB; trap - EXIT =>
+        set -e; trap 'curl u/fail' 0; JOB; trap 0 =>
+        set -e; trap 'curl u' EXIT; exec JOB   =>
+        set -e; trap 'curl u' TERM; JOB        =>
+        trap 'rm -f a; exit $?' INT TERM EXIT; JOB => of the trap for EXIT, not of job
+        trap 'rm -f a; exit $?' EXIT; JOB; date => into a script
+        trap 's=$?; rm -f a; exit $s' EXIT; JOB =>
+        trap 's=$?; rm -f a; exit $s' EXIT; rc=0; JOB; exit $rc => 0 even if job fails
+        trap 'rm -f a; exit' INT TERM EXIT; JOB =>";
+    assert_remarks(table);
+}
+
+#[test]
+fn a_second_job_is_not_hidden_by_the_first_nor_by_the_advice_for_it() {
+    let table = "
+        /opt/b; JOB & wait $!; echo done       => job may be one of them
+        /opt/b; JOB &                          => status of the shell, not of b
+        { /opt/b; JOB & wait $!; date; } | ts  => job may be one of them
+        set -e; if [ -d a ]; then JOB || echo no; fi; /opt/b | ts => job may be one of them
+        JOB; /opt/notify $?; echo done         => notify is only a ping or a message
+        set -e; { /opt/b; JOB | ts; } >>log; date => status of ts, not of job
+        JOB | ts & wait $!                     => status of ts, not of job
+        /opt/b && { JOB; logger end; } & wait $! => 0 even if job fails
+        JOB &>/dev/null; s=$?; /opt/clean; exit $s => write instead
+        JOB; s=$?; /opt/report | mail ops; exit $s =>
+        JOB; s=$?; [ $s = 0 ] || exit $s; /opt/clean; exit $s =>
+        JOB || { /opt/report | mail ops; exit 1; } =>";
+    assert_remarks(table);
+}
+
+#[test]
+fn advice_does_not_skip_later_commands_unasked() {
+    let table = "
+        set -e; ( JOB || logger failed ); /opt/b => into a script
+        set -e; JOB || logger failed; kill $p  => into a script
+        { JOB || logger failed; } && /opt/b    => into a script
+        JOB || /opt/page; /opt/b               => unless a later command has to run after a failure
+        set -e; curl u/go; JOB && curl u || curl v => write instead
         set -e; JOB || logger failed; /opt/b   => into a script
         set -e; JOB || s=$?; mail -s $s ops    => into a script
         /opt/b; (set -e; JOB; rm -f a)         => into a script
@@ -295,7 +343,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         if a; then :; else JOB && curl u; fi   => status of curl too
         if restic backup a; then logger ok; else logger failed; fi => if restic fails
         JOB; /opt/other; [ $? -le 1 ]          => not of job
-        if [ -d a ]; then JOB; else exit 1; fi; curl u/$? => status of curl, not of the 'if'
+        if [ -d a ]; then JOB; else exit 1; fi; curl u/$? => status of curl, not of job
         JOB; [ $? = 0 ] && exit 0; mail ops    => status of mail, not of job
         /opt/check; [ $? = 1 ] && exit 0; JOB  =>
         JOB; [ $? -le 1 ]                      =>

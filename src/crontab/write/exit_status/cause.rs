@@ -9,6 +9,8 @@ pub(in crate::crontab) enum Cause {
     Handled { job: String, by: String },
     /// A dry run succeeds although the job fails, and none of the other causes explains that.
     Hidden { job: String },
+    /// A trap for EXIT exits with the status of one of its own commands.
+    Trap { job: String },
     /// A loop has the status of its last round.
     Loop { job: String },
     /// A loop keeps the status in a variable, but its shell ends without using that.
@@ -47,6 +49,8 @@ pub(in crate::crontab) enum Obstacle {
     Parallel,
     /// The status gets lost in a shell that this program starts, in a container or on another host.
     OtherShell { program: String, has_pipe: bool },
+    /// The changes would leave the failure of this program hidden.
+    StillHidden { job: String },
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,
 }

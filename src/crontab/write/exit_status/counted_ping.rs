@@ -4,91 +4,65 @@ use super::cause::Cause;
 use super::dry_run::{Effect, effect_of_failure, is_sent_in_good_run};
 use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::names::{first_program, main_program};
-use super::unclear::may_do_work;
+use super::trap::Trap;
+use super::unclear::logs_ping;
 use super::work::is_own_program;
-use crate::crontab::read::errexit::mark_errexit;
-use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellCall, is_among};
-use crate::crontab::read::syntax::{self, AndOr, Pipeline, span_of};
+use crate::crontab::read::steps::steps;
+use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
 const PROGRAMS_MAX: usize = 4;
 
-/// Returns the cause if a ping fails a finished job, either in the script or in its trap for EXIT.
-pub(super) fn counted_ping(script: &[AndOr<'_>], call: &ShellCall) -> Option<Cause> {
-    job_with_counted_ping(script)
-        .map(cause)
-        .or_else(|| ping_in_trap(script, call))
-}
+/// Returns the cause if a ping fails a finished job, as in `if JOB; then curl URL; else exit 1; fi`,
+/// `JOB || exit; curl URL` and `set -e; trap 'curl URL/$?' EXIT; JOB`.
+pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<Cause> {
+    let mut pipelines = innermost_pipelines(script);
+    let steps = pipelines.iter().flat_map(|it| steps(it.tokens));
+    let traps = Vec::from_iter(steps.filter_map(|step| Trap::set_by(&step)));
+    // Only the dry run knows whether `set -e` is still on when a trap runs.
+    let handlers = Vec::from_iter(traps.iter().map(|trap| trap.commands(true)));
+    pipelines.extend(handlers.iter().flat_map(|it| innermost_pipelines(it)));
 
-/// Returns the job and the ping, as in `if JOB; then curl URL; else exit 1; fi` and `JOB || exit; curl URL`.
-fn job_with_counted_ping<'a, 't>(
-    script: &'a [AndOr<'t>],
-) -> Option<(&'a Pipeline<'t>, &'a Pipeline<'t>)> {
-    let pipelines = innermost_pipelines(script);
     // With `curl URL || …`, the user has said what a failure of the request means.
     let is_handled = |at: usize| pipelines.get(at + 1).is_some_and(|it| it.runs_on_failure);
-    let is_ping = |it: &Pipeline<'_>| it.is_ping() && !may_do_work(std::slice::from_ref(it));
+    let is_ping = |it: &Pipeline<'_>| (it.is_ping() || has_pipefail) && logs_ping(it);
     let pings = (0..pipelines.len()).filter(|at| is_ping(pipelines[*at]) && !is_handled(*at));
-    let pings = Vec::from_iter(pings.map(|at| pipelines[at]));
-    let last_ping = pings.last()?;
+    let pings = Vec::from_iter(pings);
+    let job = job_among(&pipelines[..*pings.last()?], script)?;
 
-    let effect = |program: &Pipeline<'_>| effect_of_failure(script, program.tokens);
-    let mut jobs = pipelines_with_work(script);
-    jobs.retain(|it| start(it) < start(last_ping));
-    jobs.truncate(PROGRAMS_MAX);
-    // If the script succeeds without a program, that may be a check, and the request the job.
-    jobs.retain(|it| effect(it) >= Effect::FailsAtOnce);
-    let job = *jobs.iter().find(|it| is_own_program(it)).or(jobs.last())?;
-    let later = pings.into_iter().filter(|it| start(it) > start(job));
     // A request that skips other work may be a check. But `set -e` stops at any command, so it shows no such intent.
-    let fails_job = |ping: &&Pipeline<'_>| match effect(ping) {
+    let fails_job = |&at: &usize| match effect_of_failure(script, pipelines[at].tokens) {
         Effect::FailsAtEnd => true,
-        Effect::FailsAtOnce => ping.is_under_errexit,
+        Effect::FailsAtOnce => pipelines[at].is_under_errexit,
         Effect::Hidden | Effect::MayBeMeant => false,
     };
     // In `curl URL || curl OTHER`, the second request stands in for the first.
-    let follows_success = |ping: &&Pipeline<'_>| {
-        let previous = pipelines.iter().rfind(|it| start(it) < start(ping));
-        let first_try = previous.filter(|it| ping.runs_on_failure && it.is_ping());
-        is_sent_in_good_run(script, job.tokens, first_try.unwrap_or(ping).tokens)
+    let follows_success = |&at: &usize| {
+        let is_second_try = pipelines[at].runs_on_failure && pipelines[at - 1].is_ping();
+        let first_try = pipelines[at - usize::from(is_second_try)];
+        // Of a pipe, the dry run plays only the last command.
+        (first_try.commands.last())
+            .is_some_and(|it| is_sent_in_good_run(script, pipelines[job].tokens, it.tokens))
     };
+    let later = pings.into_iter().filter(|at| *at > job);
     let ping = (later.take(PROGRAMS_MAX))
         .filter(follows_success)
         .find(fails_job)?;
-    Some((job, ping))
+    Some(Cause::Ping {
+        job: main_program(&pipelines[job].commands[0]),
+        by: first_program(pipelines[ping].tokens),
+    })
 }
 
-/// As in `set -e; trap 'curl URL/$?' EXIT; JOB`. The handler runs as if it stood at the end of the script, but
-/// its failure counts only under `set -e`.
-fn ping_in_trap(script: &[AndOr<'_>], call: &ShellCall) -> Option<Cause> {
-    let mut from_end = innermost_pipelines(script).into_iter().rev();
-    let handler = from_end.find_map(|it| handler_of_exit(it.tokens))?;
-    let commands = call.script.text.trim_end_matches([';', ' ']);
-    let tokens = shell::tokens(&format!("{commands}; {handler}"))?;
-    let mut with_handler = syntax::parse(&tokens)?;
-    mark_errexit(&mut with_handler, call.has_errexit());
-    let found = job_with_counted_ping(&with_handler);
-    found.filter(|(_, ping)| ping.is_under_errexit).map(cause)
-}
-
-fn cause((job, ping): (&Pipeline<'_>, &Pipeline<'_>)) -> Cause {
-    Cause::Ping {
-        job: main_program(&job.commands[0]),
-        by: first_program(ping.tokens),
-    }
-}
-
-fn handler_of_exit(command: &[ShellToken]) -> Option<&str> {
-    let [program, handler, conditions @ ..] = command else {
-        return None;
+/// Returns the position of the job among some pipelines of a script.
+fn job_among(pipelines: &[&Pipeline<'_>], script: &[AndOr<'_>]) -> Option<usize> {
+    let position_of = |job: &&Pipeline<'_>| {
+        (pipelines.iter()).position(|it| span_of(it.tokens) == span_of(job.tokens))
     };
-    let is_for_exit = conditions
-        .iter()
-        .any(|it| is_among("0 EXIT exit", &it.text));
-    (program.text == "trap" && is_for_exit).then_some(&handler.text)
-}
-
-fn start(pipeline: &Pipeline<'_>) -> usize {
-    span_of(pipeline.tokens).start
+    let work = pipelines_with_work(script);
+    let mut jobs = Vec::from_iter(work.iter().take(PROGRAMS_MAX).filter_map(position_of));
+    // If the script succeeds without a program, that may be a check, and the request the job.
+    jobs.retain(|at| effect_of_failure(script, pipelines[*at].tokens) >= Effect::FailsAtOnce);
+    let own = jobs.iter().find(|at| is_own_program(pipelines[**at]));
+    own.or(jobs.last()).copied()
 }

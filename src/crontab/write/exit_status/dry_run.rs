@@ -63,8 +63,8 @@ pub(super) fn effect_of_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Eff
     for without_failure in good_runs(End::Script, job) {
         let good_run = play(script, without_failure);
         if good_run.status == 0 && good_run.calls > 0 {
-            let bad_runs = FAILURES.map(|it| play(script, without_failure.failing(it, usize::MAX)));
-            effects.extend(bad_runs.iter().map(|bad_run| effect(&good_run, bad_run)));
+            let runs = FAILURES.map(|it| play(script, without_failure.failing(it, usize::MAX)));
+            effects.extend(runs.iter().map(|bad_run| effect(&good_run, bad_run)));
         }
     }
     effects.into_iter().max().unwrap_or(Effect::MayBeMeant)
@@ -80,6 +80,20 @@ pub(super) fn is_sent_in_good_run(
         .into_iter()
         .map(|it| play(script, it));
     runs.any(|run| run.messages.contains(&message[0].span.start))
+}
+
+/// Returns how many other commands run if the pipeline at the beginning of `job` fails.
+pub(super) fn commands_after_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> usize {
+    bad_runs(script, job).iter().map(|run| run.commands).sum()
+}
+
+/// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.
+pub(super) fn is_lost_in_trap(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    (bad_runs(script, job).iter()).any(|run| run.has_lost_failure_in_trap)
+}
+
+fn bad_runs(script: &[AndOr<'_>], job: &[ShellToken]) -> [Outcome; 2] {
+    good_runs(End::Script, job).map(|it| play(script, it.failing(FAILURES[0], usize::MAX)))
 }
 
 fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {
@@ -191,6 +205,35 @@ mod tests {
         (set +e); @
         set -- +e; @";
 
+    const TRAPS: &str = "
+        other
+        other; exit
+        other; exit $?
+        s=$?; other; exit $s
+        [ $? = 0 ] || exit 0
+        other; exit $e
+        -";
+
+    const COMMANDS_AFTER_TRAP: &str = "
+        job
+        job; e=$?
+        job || exit 1; other
+        set -e; job; other
+        (job); e=$?; exit $e
+        job; e=$?; trap 0; exit $e";
+
+    const WAYS_TO_WAIT: &str = "
+        wait
+        wait $p
+        wait $q
+        wait $p $q
+        wait $q $p
+        wait $p; wait $q
+        wait $p && wait $q
+        wait $!
+        e=0; wait $p || e=$?; wait $q || e=$?; exit $e
+        set -e; wait $p; other";
+
     /// Returns the status that each script has in a real shell.
     fn real_statuses(scripts: &[String], status_of_job: u8) -> Vec<String> {
         let mut all = vec![format!(
@@ -221,6 +264,10 @@ mod tests {
         }
     }
 
+    fn fails_whole_script(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+        effect_of_failure(script, job) >= Effect::FailsAtOnce
+    }
+
     #[test]
     fn a_dry_run_agrees_with_a_real_shell() {
         let mut beginnings = lines(BEGINNINGS).cycle();
@@ -236,6 +283,25 @@ mod tests {
     }
 
     #[test]
+    fn a_dry_run_agrees_with_a_real_shell_on_a_trap_for_exit() {
+        let mut scripts = Vec::new();
+        for handler in lines(TRAPS) {
+            let with_trap = |commands| format!("e=0; trap '{handler}' EXIT; {commands}");
+            scripts.extend(lines(COMMANDS_AFTER_TRAP).map(with_trap));
+        }
+        assert_agreement(&scripts, fails_whole_script);
+    }
+
+    #[test]
+    fn a_dry_run_agrees_with_a_real_shell_on_wait() {
+        let mut scripts = Vec::new();
+        for start in ["job & p=$!; other & q=$!", "other & p=$!; job & q=$!"] {
+            scripts.extend(lines(WAYS_TO_WAIT).map(|wait| format!("{start}; {wait}")));
+        }
+        assert_agreement(&scripts, fails_whole_script);
+    }
+
+    #[test]
     fn a_dry_run_agrees_with_a_real_shell_on_where_set_e_applies() {
         let mut scripts = Vec::new();
         for outer in lines(PLACES_UNDER_ERREXIT) {
@@ -244,8 +310,6 @@ mod tests {
                 scripts.push(format!("set -eu; {command}; other"));
             }
         }
-        assert_agreement(&scripts, |script, job| {
-            effect_of_failure(script, job) >= Effect::FailsAtOnce
-        });
+        assert_agreement(&scripts, fails_whole_script);
     }
 }

@@ -1,12 +1,13 @@
 //! Finds a hidden failure that no construct of a script explains, such as in `rc=0; JOB; exit $rc`.
 
 use super::dry_run::{Effect, effect_of_failure};
-use super::main_program::pipelines_with_work;
+use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::settled::ignores_failure_at;
 use super::work::is_own_program;
+use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::steps;
-use crate::crontab::read::syntax::{AndOr, Pipeline};
+use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with very many must not be tried to its end.
 const PROGRAMS_MAX: usize = 8;
@@ -28,11 +29,34 @@ pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option
             Effect::Hidden if may_be_job => return Some(program),
             // A program whose status is kept is the job, and what follows it only cleans up.
             Effect::FailsAtEnd => return None,
-            Effect::FailsAtOnce if is_own_program(program) || !has_own_program => return None,
+            Effect::FailsAtOnce if !has_own_program || is_status_saved(program, script) => {
+                return None;
+            }
             Effect::Hidden | Effect::FailsAtOnce | Effect::MayBeMeant => {}
         }
     }
     None
+}
+
+/// Returns a pipe that hides the failure of a job, although the script acts on the status of that pipe.
+pub(super) fn pipe_with_hidden_failure<'a, 't>(
+    script: &'a [AndOr<'t>],
+) -> Option<&'a Pipeline<'t>> {
+    let hides_job = |pipe: &&Pipeline<'_>| {
+        let mut earlier = pipe.commands.iter().rev().skip(1);
+        earlier.any(|command| command.role() == Role::Job) && !pipe.has_test()
+    };
+    let pipes = innermost_pipelines(script).into_iter().filter(hides_job);
+    (pipes.take(PROGRAMS_MAX))
+        .find(|it| effect_of_failure(script, it.tokens) >= Effect::FailsAtOnce)
+}
+
+/// As in `JOB; s=$?`.
+fn is_status_saved(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+    let end = span_of(program.tokens).end;
+    let mut later = (script.iter().flat_map(|it| it.tokens)).skip_while(|it| it.span.start < end);
+    (later.find(|it| it.is_word()))
+        .is_some_and(|word| word.is_assignment() && word.text.ends_with("=$?"))
 }
 
 /// A dry run does not follow a status through `s=$(JOB; echo $?)`.

@@ -8,8 +8,8 @@ use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
 pub(super) enum Fate {
     /// Its failure does not count, and never has.
     Ignored,
-    /// It is the last command, and only reports.
-    NoLongerCounts,
+    /// It only reports, although it is the last command or looks like a job.
+    OnlyReports,
     /// It is a further job, or the last command, whose failure has always counted.
     Counts,
 }
@@ -25,10 +25,10 @@ pub(super) fn fate_of_status(later: &[AndOr<'_>], at: usize) -> Fate {
         later[..at].iter().any(reads_status) && is_conditional(command) && has_variable;
     let only_reports = reads_status(command) || tests_status || is_message(command);
     let is_job = command.role() == Role::Job && !is_conditional(command);
-    match (only_reports, is_last) {
-        (true, true) => Fate::NoLongerCounts,
-        (false, _) if is_last || is_job => Fate::Counts,
-        _ => Fate::Ignored,
+    match (is_last || is_job, only_reports) {
+        (true, true) => Fate::OnlyReports,
+        (true, false) => Fate::Counts,
+        (false, _) => Fate::Ignored,
     }
 }
 

@@ -50,19 +50,27 @@ pub(super) fn pipelines_with_work<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipe
     pipelines
 }
 
+/// Returns the pipelines of a list that have a simple command, at any depth. A pipe that also has a group, as in
+/// `{ JOB; date; } | logger`, follows the pipelines within that.
 pub(super) fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
-    let within = |pipeline: &'a Pipeline<'t>| match &pipeline.commands[..] {
-        [only] => match &only.kind {
-            CommandKind::Simple => vec![pipeline],
-            CommandKind::Braces(list) | CommandKind::Subshell(list) => innermost_pipelines(list),
-            CommandKind::Compound(branches) => {
-                let lists = branches.iter().flat_map(|it| [&it.condition, &it.body]);
-                Vec::from_iter(lists.flat_map(|list| innermost_pipelines(list)))
+    let mut found = Vec::new();
+    for pipeline in list.iter().flat_map(|it| &it.pipelines) {
+        let mut has_simple_command = false;
+        for command in &pipeline.commands {
+            match &command.kind {
+                CommandKind::Simple => has_simple_command = true,
+                CommandKind::Braces(list) | CommandKind::Subshell(list) => {
+                    found.extend(innermost_pipelines(list));
+                }
+                CommandKind::Compound(branches) => {
+                    let lists = branches.iter().flat_map(|it| [&it.condition, &it.body]);
+                    found.extend(lists.flat_map(|list| innermost_pipelines(list)));
+                }
             }
-        },
-        _ => vec![pipeline],
-    };
-    Vec::from_iter(list.iter().flat_map(|it| &it.pipelines).flat_map(within))
+        }
+        found.extend(has_simple_command.then_some(pipeline));
+    }
+    found
 }
 
 /// Returns whether a command reads the status of the one before it, and not of a part of its own.

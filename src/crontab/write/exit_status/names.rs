@@ -22,7 +22,12 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
                 .as_deref()
                 .unwrap_or(command.tokens),
         ),
-        CommandKind::Compound(_) => format!("the '{}'", command.tokens[0].text),
+        CommandKind::Compound(branches) => {
+            let jobs = (branches.iter()).filter_map(|it| it.body.get(position_of_job(&it.body)?));
+            // Of equal ones, `max_by_key` takes the last.
+            let job = jobs.rev().max_by_key(|it| it.role());
+            job.map_or_else(|| format!("the '{}'", command.tokens[0].text), name_of_work)
+        }
     }
 }
 

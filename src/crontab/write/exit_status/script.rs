@@ -7,6 +7,8 @@ mod nested;
 mod pipelines;
 mod shell_calls;
 
+use std::ops::Range;
+
 use super::cause::{Cause, Obstacle};
 use super::context::Context;
 use super::dry_run::{Rounds, failure_counts};
@@ -51,6 +53,10 @@ pub(super) struct Script<'s, 'a> {
     /// Whether `set -e` is on anywhere in it.
     has_errexit: bool,
     needs_pipefail: bool,
+    /// Whether a `||` has been made to pass the job's failure on.
+    changes_handler: bool,
+    /// Where the commands stand whose failures stop counting.
+    reports: Vec<Range<usize>>,
 }
 
 impl<'s, 'a> Script<'s, 'a> {
@@ -76,6 +82,8 @@ impl<'s, 'a> Script<'s, 'a> {
             has_pipefail: false,
             has_errexit: false,
             needs_pipefail: false,
+            changes_handler: false,
+            reports: Vec::new(),
         }
     }
 
@@ -107,6 +115,7 @@ impl<'s, 'a> Script<'s, 'a> {
         let script = shell::tokens(self.text).unwrap_or_default();
         let names = names_of_work(commands, &script);
         self.context.assumptions.only_report.extend(names);
+        self.reports.push(span_of(commands));
     }
 
     /// Returns the command that gives the kept status to what encloses it.

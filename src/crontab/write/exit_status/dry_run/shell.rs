@@ -1,13 +1,13 @@
 //! The shell's rules for which command runs next, and for whose status counts.
 
+mod simple_commands;
+
 use std::ops::ControlFlow::{self, Break, Continue};
 
-use super::super::work::does_work;
-use super::comparison::{matches_pattern, result_of_comparison};
-use super::values::{Variables, expression_in};
-use crate::crontab::judge::roles::{is_test, sends_message};
+use super::super::trap::Trap;
+use super::comparison::matches_pattern;
+use super::values::Variables;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Branch, Command, CommandKind, Pipeline, span_of};
 
 /// Two are enough to show whether a round undoes what the one before it has noted.
@@ -55,12 +55,16 @@ pub(super) struct Outcome {
     pub chosen_exit: Option<usize>,
     /// Where it stands, if its status comes from a variable.
     pub exit_with_variable: Option<usize>,
+    /// Whether a trap for EXIT has turned a failure into a success.
+    pub has_lost_failure_in_trap: bool,
     /// How often the job was called.
     pub calls: usize,
     /// Where the commands stand that have printed or sent a message.
     pub messages: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
+    /// How many commands were run, other than the job, assignments, `exit` and `true`.
+    pub commands: usize,
     /// The words of each command that has done work, as far as they are known. The job has none.
     pub work: Vec<Vec<Option<String>>>,
 }
@@ -87,6 +91,11 @@ struct Shell {
     background: Vec<i64>,
     /// Whether the script uses `$!` anywhere.
     keeps_pids: bool,
+    trap: Option<Trap>,
+    /// The status with which the shell was about to end, while its trap runs.
+    status_before_trap: Option<i64>,
+    /// Whether `set -e` is on at present.
+    has_errexit: bool,
 }
 
 pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
@@ -98,9 +107,11 @@ pub(super) fn play(script: &[AndOr<'_>], premises: Premises) -> Outcome {
         is_in_condition: false,
         background: Vec::new(),
         keeps_pids: (script.iter().flat_map(|it| it.tokens)).any(|word| word.text.contains("$!")),
+        trap: None,
+        status_before_trap: None,
+        has_errexit: false,
     };
-    // Whichever way a shell ends, it has the status of its last command.
-    _ = shell.list(script);
+    _ = shell.until_end_of_shell(|shell| shell.list(script));
     Outcome {
         status: shell.variables.last_status,
         ..shell.outcome
@@ -126,6 +137,29 @@ impl Shell {
         Continue(())
     }
 
+    /// Plays all that one shell runs, and then its trap for EXIT. It has the status of its last command, whichever
+    /// way it ends, unless the trap exits with another.
+    fn until_end_of_shell(&mut self, play: impl FnOnce(&mut Self) -> Flow) -> Flow {
+        let outer_trap = self.trap.take();
+        if let Break(Leave::Script) = play(self) {
+            return Break(Leave::Script);
+        }
+        if let Some(trap) = self.trap.take() {
+            let status = self.variables.last_status;
+            let outer_status = self.status_before_trap.replace(status);
+            if self
+                .commands(&trap.commands(self.has_errexit))
+                .is_continue()
+            {
+                self.variables.last_status = status;
+            }
+            self.outcome.has_lost_failure_in_trap |= status != 0 && self.has_succeeded();
+            self.status_before_trap = outer_status;
+        }
+        self.trap = outer_trap;
+        Continue(())
+    }
+
     fn list(&mut self, list: &[AndOr<'_>]) -> Flow {
         let is_last = |it: &AndOr<'_>| End::Command(span_of(it.tokens).end) == self.premises.end;
         let Some(last) = list.iter().position(is_last) else {
@@ -146,34 +180,14 @@ impl Shell {
     }
 
     fn start_in_background(&mut self, and_or: &AndOr<'_>) -> Flow {
-        let mut status = 0;
-        if self.has_job(and_or.tokens) {
-            let outer = self.variables.clone();
-            if let Break(Leave::Script) = self.and_or(and_or) {
-                return Break(Leave::Script);
-            }
-            status = std::mem::replace(&mut self.variables, outer).last_status;
-            self.outcome.chosen_exit = None;
-        }
+        let outer = self.variables.clone();
+        self.until_end_of_shell(|shell| shell.and_or(and_or))?;
+        let status = std::mem::replace(&mut self.variables, outer).last_status;
+        self.outcome.chosen_exit = None;
         let pid = self.background.len();
         self.background.push(status);
         self.variables.set("!", Some(pid.to_string()));
         self.end_with(0)
-    }
-
-    /// `wait` has the status of its last operand, and succeeds without one.
-    fn wait(&mut self, step: &ShellStep) -> i64 {
-        let Some(operand) = step.words[1..].last() else {
-            return 0;
-        };
-        let pids = self.variables.value_of(operand).unwrap_or_default();
-        let last_pid = pids.split(' ').next_back().and_then(|it| it.parse().ok());
-        // An operand such as `%1`, or the variable of a loop, may well be the job. `$(jobs -p)` is empty in dash.
-        let may_be_job = operand.kind == TokenKind::Literal || self.keeps_pids;
-        let failed = self.background.iter().position(|status| *status != 0);
-        let pid: Option<usize> = last_pid.or(failed.filter(|_| may_be_job));
-        pid.and_then(|it| self.background.get_mut(it))
-            .map_or(0, std::mem::take)
     }
 
     fn and_or(&mut self, and_or: &AndOr<'_>) -> Flow {
@@ -195,6 +209,7 @@ impl Shell {
             self.variables.assign(&pipeline.tokens[..1]);
             let fails = self.outcome.calls <= self.premises.failing_calls;
             self.end_with(if fails { self.premises.failure } else { 0 })?;
+            self.end_if_replaced(pipeline.tokens)?;
         } else if let [only] = &pipeline.commands[..] {
             self.command(only)?;
         } else {
@@ -208,6 +223,7 @@ impl Shell {
         if pipeline.is_negated {
             self.end_with(self.has_succeeded().into())?;
         }
+        self.has_errexit = pipeline.leaves_errexit_on;
         let is_fatal = pipeline.is_under_errexit && (is_job || !is_group_in_same_shell(pipeline));
         if is_fatal && !self.has_succeeded() && !self.is_before_job() {
             return Break(Leave::Shell);
@@ -217,7 +233,7 @@ impl Shell {
 
     fn subshell(&mut self, tokens: &[ShellToken], play: impl FnOnce(&mut Self) -> Flow) -> Flow {
         let outer = self.variables.clone();
-        _ = play(self);
+        self.until_end_of_shell(play)?;
         if self.has_job(tokens) && self.premises.end != End::Script {
             return Break(Leave::Script);
         }
@@ -324,86 +340,6 @@ impl Shell {
         let flow = self.list(condition);
         self.is_in_condition = outer;
         flow.map_continue(|()| self.has_succeeded())
-    }
-
-    /// As in `(( s == 0 ))` and `let n++`.
-    fn arithmetic_command(&mut self, expression: &str) -> Flow {
-        let value = self.variables.calculate(expression);
-        let holds = value.map_or(self.premises.unknown_tests_pass, |it| it != 0);
-        self.end_with((!holds).into())
-    }
-
-    fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
-        let steps = steps(tokens);
-        if steps.iter().any(does_work) {
-            let words = tokens.iter().map(|word| self.variables.value_of(word));
-            self.outcome.work.push(Vec::from_iter(words));
-        } else if steps.iter().any(sends_message) {
-            self.outcome.messages.push(tokens[0].span.start);
-        }
-        let step = match &steps[..] {
-            [step] if !step.is_one_of("declare export readonly typeset") => step.clone(),
-            [] | [_] => {
-                self.variables.assign(tokens);
-                return self.end_with(0);
-            }
-            // It starts another shell, which is judged by itself.
-            _ => return self.end_with(0),
-        };
-        // As in `ok=false; …; $ok`.
-        let program = self.variables.value_of(&step.words[0]);
-        let (status, flow) = match program.as_deref().unwrap_or_default() {
-            "exit" | "break" | "continue" if self.is_before_job() => (0, Continue(())),
-            "exit" => (self.exit(&step), Break(Leave::Shell)),
-            "break" => (0, Break(Leave::Loop)),
-            "continue" => (0, Break(Leave::Round)),
-            "wait" => (self.wait(&step), Continue(())),
-            "unset" => {
-                for name in step.operands() {
-                    self.variables.set(name, Some(String::new()));
-                }
-                (0, Continue(()))
-            }
-            "let" => return self.arithmetic_command(&String::from_iter(step.arguments())),
-            "true" | ":" => {
-                self.outcome.calls_of_true += usize::from(step.words.len() == 1);
-                // As in `: $((n += 1))`.
-                for expression in step.arguments().filter_map(expression_in) {
-                    self.variables.calculate(expression);
-                }
-                (0, Continue(()))
-            }
-            "false" | "/bin/false" | "/usr/bin/false" => (1, Continue(())),
-            _ => ((!self.succeeds(tokens, &step)).into(), Continue(())),
-        };
-        self.end_with(status)?;
-        if tokens[0].text == "exec" && !self.is_before_job() {
-            return Break(Leave::Shell);
-        }
-        flow
-    }
-
-    /// Notes an `exit`, and returns its status.
-    fn exit(&mut self, step: &ShellStep) -> i64 {
-        let status = match step.words.get(1).map(|word| self.variables.value_of(word)) {
-            Some(None) => 1,
-            Some(Some(text)) if !text.is_empty() => text.parse().unwrap_or(1),
-            _ => self.variables.last_status,
-        };
-        let is_chosen = status != 0 || step.arguments().eq(["0"]);
-        let has_variable = step.words.iter().any(ShellToken::has_substitution);
-        let start = step.words[0].span.start;
-        self.outcome.chosen_exit = is_chosen.then_some(start);
-        self.outcome.exit_with_variable = has_variable.then_some(start);
-        status
-    }
-
-    fn succeeds(&self, command: &[ShellToken], step: &ShellStep) -> bool {
-        let unknown = self.premises.unknown_tests_pass;
-        result_of_comparison(command, step, &self.variables, unknown).unwrap_or_else(|| {
-            let is_variable = step.words[0].text.starts_with('$') && step.words.len() == 1;
-            unknown || !(is_test(step) || is_variable || self.is_in_condition)
-        })
     }
 }
 

@@ -130,14 +130,13 @@ impl Script<'_, '_> {
         // In `{ JOB || failed=1; } | logger; exit $failed`, the variable is lost, but may still set the status.
         let after_shell = shell::tokens(&self.text[self.end_of_shell..]).unwrap_or_default();
         let is_used_later = |name: &&str| after_shell.iter().any(|it| uses_variable(it, name));
-        // The handler in `set -e; JOB || HANDLER; MORE` is there so that MORE runs after a failure too.
-        let would_skip_rest = last.is_under_errexit && position == Position::Within;
-        if has_more || would_skip_rest || variables.iter().any(is_used_later) {
+        if has_more || variables.iter().any(is_used_later) {
             self.give_up(Obstacle::TooIntricate);
         }
         if may_handle_check(parts) || handling.iter().any(is_exit) {
             self.give_up(Obstacle::UnclearIntent);
         }
+        self.changes_handler = true;
         let opening = format!("{{ {}=$?; ", self.variable);
         self.edits.insert(span_of(first.tokens).start, opening);
         self.read_kept_status(first.tokens);

@@ -77,7 +77,10 @@ impl Script<'_, '_> {
         let name = name_of_work(job);
         let cause = if !errexit_stops_at(job) && !is_settled {
             let steps = Vec::from_iter(list.iter().flat_map(|it| steps(it.tokens)));
-            let by = name_of_last_status(&steps);
+            let by = match last.ampersand {
+                Some(_) => "the shell".to_owned(),
+                None => name_of_last_status(&steps),
+            };
             Cause::Replaced { job: name, by }
         } else if let Some(ping) = ping_after_test(last) {
             let by = first_program(ping.tokens);
@@ -115,7 +118,7 @@ impl Script<'_, '_> {
             end = span_of(command.tokens).end;
             match fate_of_status(later, at) {
                 Fate::Ignored => {}
-                Fate::NoLongerCounts => self.stop_counting(command.tokens),
+                Fate::OnlyReports => self.stop_counting(command.tokens),
                 Fate::Counts => {
                     // The test in `[ -s FILE ] && mail ops` may check the job's work, or fail in each good run.
                     let depends_on_test = is_conditional(command) && command.pipelines.len() > 1;

@@ -10,6 +10,36 @@ use crate::crontab::read::syntax::{Command, CommandKind, Pipeline, span_of};
 
 impl Script<'_, '_> {
     pub(super) fn pipeline(&mut self, pipeline: &Pipeline<'_>, position: Position) {
+        self.pipe(pipeline);
+        let is_pipe = pipeline.commands.len() > 1;
+        // Each command of a pipe has a shell of its own.
+        let position = match position {
+            Position::Within if !is_pipe => Position::Within,
+            _ => Position::EndOfShell,
+        };
+        let outer_end = self.end_of_shell;
+        for command in &pipeline.commands {
+            if is_pipe || matches!(command.kind, CommandKind::Subshell(_)) {
+                self.end_of_shell = span_of(command.tokens).end;
+            }
+            match &command.kind {
+                CommandKind::Braces(list) => self.list(list, position),
+                CommandKind::Subshell(list) => self.list(list, Position::EndOfShell),
+                CommandKind::Simple => {
+                    if let Some(call) = shell_call(command.tokens) {
+                        self.shell_call(&call, Position::EndOfShell);
+                    } else {
+                        self.indirect_job(command.tokens);
+                    }
+                }
+                CommandKind::Compound(branches) => self.compound(command, branches),
+            }
+        }
+        self.end_of_shell = outer_end;
+    }
+
+    /// Asks for `pipefail` if a pipe hides the status of any work.
+    pub(super) fn pipe(&mut self, pipeline: &Pipeline<'_>) {
         let Some((last, earlier)) = pipeline.commands.split_last() else {
             return;
         };
@@ -40,29 +70,5 @@ impl Script<'_, '_> {
             }
             self.needs_pipefail = true;
         }
-        // Each command of a pipe has a shell of its own.
-        let position = match position {
-            Position::Within if earlier.is_empty() => Position::Within,
-            _ => Position::EndOfShell,
-        };
-        let outer_end = self.end_of_shell;
-        for command in &pipeline.commands {
-            if !earlier.is_empty() || matches!(command.kind, CommandKind::Subshell(_)) {
-                self.end_of_shell = span_of(command.tokens).end;
-            }
-            match &command.kind {
-                CommandKind::Braces(list) => self.list(list, position),
-                CommandKind::Subshell(list) => self.list(list, Position::EndOfShell),
-                CommandKind::Simple => {
-                    if let Some(call) = shell_call(command.tokens) {
-                        self.shell_call(&call, Position::EndOfShell);
-                    } else {
-                        self.indirect_job(command.tokens);
-                    }
-                }
-                CommandKind::Compound(branches) => self.compound(command, branches),
-            }
-        }
-        self.end_of_shell = outer_end;
     }
 }

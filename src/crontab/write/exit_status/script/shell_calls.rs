@@ -4,10 +4,12 @@ use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
 use super::super::counted_ping::counted_ping;
-use super::super::hidden_failure::job_with_hidden_failure;
+use super::super::dry_run::is_lost_in_trap;
+use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_failure};
 use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
 use super::super::sourced::position_of_sourced_job;
+use super::super::verification::Rewrite;
 use super::{Position, Script};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
@@ -94,8 +96,10 @@ impl<'s, 'a> Script<'s, 'a> {
             inner.job_in_condition(report, Obstacle::TooIntricate);
         }
         inner.list(&list, position);
+        inner.look_for_other_pipe();
         inner.look_for_other_hidden_failure();
-        inner.look_for_other_counted_ping(call);
+        inner.look_for_other_counted_ping();
+        inner.verify_changes(call);
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
         if needs_pipefail && is_dash && differs_in_bash(text, has_errexit) {
             self.give_up(Obstacle::TooIntricate);
@@ -124,23 +128,58 @@ impl<'s, 'a> Script<'s, 'a> {
         self.edits.replace(call.script.span.clone(), word);
     }
 
+    /// The walk follows the main program, and so misses a pipe such as that in `set -e; { JOB; JOB2 | ts; }; date`.
+    fn look_for_other_pipe(&mut self) {
+        if !self.has_pipefail
+            && !self.needs_pipefail
+            && let Some(pipe) = pipe_with_hidden_failure(self.commands)
+        {
+            self.pipe(pipe);
+        }
+    }
+
     /// The constructs of a script may each look right, and together still lose the status.
     fn look_for_other_hidden_failure(&mut self) {
         let is_first = matches!(self.context.cause, None | Some(Cause::Ping { .. }));
         if is_first && let Some(job) = job_with_hidden_failure(self.commands) {
+            let is_lost_in_trap = is_lost_in_trap(self.commands, job.tokens);
             let job = main_program(&job.commands[0]);
-            self.found(Cause::Hidden { job });
+            self.found(if is_lost_in_trap {
+                Cause::Trap { job }
+            } else {
+                Cause::Hidden { job }
+            });
             self.give_up(Obstacle::UnclearIntent);
         }
     }
 
-    fn look_for_other_counted_ping(&mut self, call: &ShellCall) {
+    fn look_for_other_counted_ping(&mut self) {
         if self.context.cause.is_none()
-            && let Some(cause) = counted_ping(self.commands, call)
+            && let Some(cause) = counted_ping(self.commands, self.has_pipefail)
         {
             self.found(cause);
             self.give_up(Obstacle::UnclearIntent);
         }
+    }
+
+    fn verify_changes(&mut self, call: &ShellCall) {
+        let text = self.rewritten();
+        if (text == self.text && !self.needs_pipefail) || self.context.obstacle.is_some() {
+            return;
+        }
+        let tokens = shell::tokens(&text).unwrap_or_default();
+        let Some(mut new) = syntax::parse(&tokens) else {
+            return self.give_up(Obstacle::TooIntricate);
+        };
+        mark_errexit(&mut new, call.has_errexit());
+        let rewrite = Rewrite {
+            old: self.commands,
+            new: &new,
+            reports: &self.reports,
+            changes_handler: self.changes_handler,
+            adds_pipefail: self.needs_pipefail,
+        };
+        self.context.obstacle = rewrite.obstacle();
     }
 
     /// Turns each `&>FILE` into `>FILE 2>&1`.
