@@ -160,6 +160,11 @@ fn describe(wrong: &WrongStatus) -> String {
             "keep the key, and move the command into a script that fails if any of its jobs has \
              failed; {job} may be one of them"
         ),
+        Err(Obstacle::PingWouldCount { ping }) => format!(
+            "a failure of {ping} must not fail the job, so keep the key, write each mere ping as \
+             {{ REQUEST || true; }}, and check again; if a request does work, move the command \
+             into a script that exits with the status of the job"
+        ),
         Err(Obstacle::TooIntricate)
             if matches!(wrong.cause, Cause::Loop { .. } | Cause::LostVariable { .. }) =>
         {
@@ -192,6 +197,12 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
             others.join(", ")
         )),
     }
+    if !wrong.assumptions.stay_hidden.is_empty() {
+        let programs = wrong.assumptions.stay_hidden.join(" or ");
+        conditions.push(format!(
+            "a failure of {programs} may still count as a success"
+        ));
+    }
     let mut text = format!("if {}, ", conditions.join(", and "));
     if wrong.needs_on_success {
         text += "use a hook, which ends after 10 s; once every host has dblock 0.2.4 or newer, ";
@@ -204,9 +215,6 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 
 /// Returns what to do if only the user knows which program is the job.
 fn remedy_in_outline(wrong: &WrongStatus) -> String {
-    let keep_status = &*format!(
-        "JOB; s=$?; …; exit $s, with $s in place of the next $?, and {COUNT_LATER_FAILURES}"
-    );
     let (job, outline) = match &wrong.cause {
         Cause::Ping { .. } => {
             return "a request that does any work has to stay where it is, and curl must have --fail there; \
@@ -228,8 +236,8 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             );
         }
         Cause::Trap { .. } => {
-            return "keep the key, and make the trap begin with s=$? and end with exit $s, between \
-                    single quotes; other signals need a trap of their own, which ends with exit 1"
+            return "keep the key, and write the trap as 's=$?; …; exit $s', with $s in place of the \
+                    next $?; other signals need a trap of their own, which ends with exit 1"
                 .to_owned();
         }
         Cause::HttpError => {
@@ -262,10 +270,13 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             job,
             "JOB; s=$?; …; exit $s, with $s in each test of the job's status, and no other exit after the job",
         ),
-        Cause::Replaced { job, by } if job == by => (&format!("the first {job}"), keep_status),
-        Cause::Replaced { job, .. }
-        | Cause::Background { job }
-        | Cause::RedirectionOfBash { job } => (job, keep_status),
+        // In `docker stop app; tar …; docker start app`, the job is neither of the programs that the finding names.
+        Cause::Replaced { .. } | Cause::Background { .. } | Cause::RedirectionOfBash { .. } => {
+            return format!(
+                "whichever program is the job, keep the key, and exit with its status: JOB; s=$?; \
+                 …; exit $s, with $s in place of the next $?, and {COUNT_LATER_FAILURES}"
+            );
+        }
     };
     format!("if {job} is the job, keep the key, and exit with its status: {outline}")
 }

@@ -155,10 +155,13 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         /opt/check && JOB; echo done           => NO_CHECK
         /opt/check && JOB &                    => NO_CHECK
         /opt/check | mail -E ops               => NO_CHECK
-        JOB; mv a b; echo done                 => NO_CHECK";
+        JOB; sleep 5 && curl u                 => NO_CHECK, and curl is PING
+        JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
+        tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";
     for (command, conditions) in cases(table) {
         let conditions = conditions
             .replace("NO_CHECK", "no part of the command fails in a good run")
+            .replace("HIDDEN", "may still count as a success")
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
         let advice = advice_for(&converted_entry(&command)).remove(0);

@@ -139,7 +139,7 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         set -o pipefail; curl https://a | JOB  => give curl the option --fail
         JOB && curl --data-binary @log https://a =>
         curl https://a | grep -q ok            => JOB >FILE && …
-        curl https://a/start; curl -f https://a/b.php => if the first curl is the job
+        curl https://a/start; curl -f https://a/b.php => whichever program is the job
         JOB && curl https://a/x.php            => curl must have --fail there
         curl -f $BASE/x $BASE/y                => that of its last URL
         curl -fm5 a:80/x a:80/y                => that of its last URL
@@ -163,7 +163,7 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         curl -T dump sftp://a/                 =>
         curl https://a/cron.php || true        =>
         curl https://a/start; JOB              =>
-        JOB && curl https://a/half && /opt/other =>
+        JOB && curl https://a/half && /opt/other => for each mere ping
         wget -qO- https://a/cron.php           =>
         JOB && wget --post-file=/d https://a   =>"#;
     assert_remarks(table);
@@ -192,10 +192,27 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB || exit 1; curl -f -T dump u       =>
         bash -o pipefail -c 'JOB && curl u | logger' => status of curl too
         bash -o pipefail -c 'JOB && { curl u || true; } | logger' =>
-        JOB | logger && curl u | logger        => with pipefail, curl could
-        set -e; curl u/go | logger; JOB | logger => with pipefail, curl could
-        JOB | logger; curl u | logger          => write instead
+        bash -o pipefail -c 'JOB && curl u | ts >>log' => status of curl too
+        bash -o pipefail -c 'JOB && curl u | /opt/import' =>
         /opt/check || exit 0; curl -f u        =>";
+    assert_remarks(table);
+}
+
+#[test]
+fn there_is_no_new_entry_in_which_a_ping_would_fail_the_job() {
+    let table = "
+        JOB | logger && curl u | logger        => a failure of curl must not fail the job
+        JOB | ts >>log && curl u | ts >>log    => a failure of curl must not fail the job
+        curl u/go | ts && JOB | ts             => a failure of curl must not fail the job
+        (set -e; JOB; curl u) 2>&1 | logger    => a failure of curl must not fail the job
+        sh -c 'set -e; JOB; curl u' | logger   => a failure of curl must not fail the job
+        { JOB || exit 1; wget -qO- u; } &      => a failure of wget must not fail the job
+        set -e; trap 'curl u | logger' 0; JOB | ts => a failure of curl must not fail the job
+        (if JOB; then curl u; else exit 1; fi) | ts => status of ts, not of job
+        (set -e; JOB; { curl u || true; }) | logger => write instead
+        JOB | ts && { curl u || true; } | ts   => write instead
+        JOB | logger; curl u | logger          => write instead
+        curl -f u/run | ts                     => write instead";
     assert_remarks(table);
 }
 
@@ -250,7 +267,10 @@ fn a_trap_for_exit_counts_whichever_way_its_shell_ends() {
         set -e; trap 'curl u' EXIT; exec JOB   =>
         set -e; trap 'curl u' TERM; JOB        =>
         trap 'rm -f a; exit $?' INT TERM EXIT; JOB => of the trap for EXIT, not of job
+        trap 'curl u/$?; exit $?' EXIT; JOB    => with $s in place of the next $?
+        trap 'rm -f a; exit 0' 0 1 2 15; JOB   => of the trap for EXIT, not of job
         trap 'rm -f a; exit $?' EXIT; JOB; date => into a script
+        trap 'rm -f a; exit 0' EXIT; rsync a b | ts => into a script
         trap 's=$?; rm -f a; exit $s' EXIT; JOB =>
         trap 's=$?; rm -f a; exit $s' EXIT; rc=0; JOB; exit $rc => 0 even if job fails
         trap 'rm -f a; exit' INT TERM EXIT; JOB =>";
@@ -264,6 +284,8 @@ fn a_second_job_is_not_hidden_by_the_first_nor_by_the_advice_for_it() {
         /opt/b; JOB &                          => status of the shell, not of b
         { /opt/b; JOB & wait $!; date; } | ts  => job may be one of them
         set -e; if [ -d a ]; then JOB || echo no; fi; /opt/b | ts => job may be one of them
+        rsync a b || exec logger failed        => rsync may be one of them
+        docker stop a; tar cf b c; docker start a => whichever program is the job
         JOB; /opt/notify $?; echo done         => notify is only a ping or a message
         set -e; { /opt/b; JOB | ts; } >>log; date => status of ts, not of job
         JOB | ts & wait $!                     => status of ts, not of job

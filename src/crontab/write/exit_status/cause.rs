@@ -51,6 +51,8 @@ pub(in crate::crontab) enum Obstacle {
     OtherShell { program: String, has_pipe: bool },
     /// The changes would leave the failure of this program hidden.
     StillHidden { job: String },
+    /// With the changes, the failure of this request would fail the job.
+    PingWouldCount { ping: String },
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,
 }
@@ -64,4 +66,6 @@ pub(in crate::crontab) struct Assumptions {
     pub has_errexit: bool,
     /// The programs whose failures stop counting. They must do no work of their own.
     pub only_report: Vec<String>,
+    /// The programs of the system whose failures still do not count.
+    pub stay_hidden: Vec<String>,
 }

@@ -79,7 +79,8 @@ pub(super) fn is_sent_in_good_run(
     let mut runs = good_runs(End::Script, job)
         .into_iter()
         .map(|it| play(script, it));
-    runs.any(|run| run.messages.contains(&message[0].span.start))
+    let start = message[0].span.start;
+    runs.any(|run| run.messages.contains(&start) || run.pipes.contains(&start))
 }
 
 /// Returns how many other commands run if the pipeline at the beginning of `job` fails.
@@ -102,6 +103,8 @@ fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {
     // A loop that repeats the job may never end, but its play does.
     let is_repeated = bad_run.calls > good_run.calls;
     match bad_run.status {
+        // Even an `exit 0` in a trap is rather a habit than a decision about the job.
+        0 if bad_run.has_lost_failure_in_trap => Effect::Hidden,
         0 if is_ignored || is_repeated || is_like_check(good_run, bad_run) => Effect::MayBeMeant,
         0 => Effect::Hidden,
         _ if bad_run.work.len() < good_run.work.len() => Effect::FailsAtOnce,

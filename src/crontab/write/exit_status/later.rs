@@ -35,9 +35,10 @@ pub(super) fn fate_of_status(later: &[AndOr<'_>], at: usize) -> Fate {
 /// Returns whether a command only prints, or is a ping with messages about it.
 fn is_message(command: &AndOr<'_>) -> bool {
     let pipelines = &command.pipelines;
-    let begins_with_ping = pipelines[0].commands[0].role() == Role::Ping;
+    let first_work = command.parts().work.first();
+    let begins_with_ping = first_work.is_some_and(|it| it.commands[0].role() == Role::Ping);
     (pipelines.iter().all(Pipeline::is_message) && !may_do_work(pipelines))
-        || (begins_with_ping && only_report(pipelines))
+        || (begins_with_ping && !command.parts().is_guarded() && only_report(pipelines))
 }
 
 /// Returns whether `|| s=$?` after a command changes nothing else. It would change the `$?` of the `rest`,

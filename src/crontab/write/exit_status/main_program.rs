@@ -50,15 +50,14 @@ pub(super) fn pipelines_with_work<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipe
     pipelines
 }
 
-/// Returns the pipelines of a list that have a simple command, at any depth. A pipe that also has a group, as in
+/// Returns the simple commands and the pipes of a list, at any depth. A pipe that has a group, as in
 /// `{ JOB; date; } | logger`, follows the pipelines within that.
 pub(super) fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
     let mut found = Vec::new();
     for pipeline in list.iter().flat_map(|it| &it.pipelines) {
-        let mut has_simple_command = false;
         for command in &pipeline.commands {
             match &command.kind {
-                CommandKind::Simple => has_simple_command = true,
+                CommandKind::Simple => {}
                 CommandKind::Braces(list) | CommandKind::Subshell(list) => {
                     found.extend(innermost_pipelines(list));
                 }
@@ -68,7 +67,9 @@ pub(super) fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipe
                 }
             }
         }
-        found.extend(has_simple_command.then_some(pipeline));
+        let is_only_group =
+            matches!(&pipeline.commands[..], [only] if !matches!(only.kind, CommandKind::Simple));
+        found.extend((!is_only_group).then_some(pipeline));
     }
     found
 }

@@ -1,5 +1,7 @@
 //! The names by which a warning calls the parts of a command.
 
+use super::main_program::position_of_work;
+use super::work::{does_work, role_without_condition};
 use crate::crontab::judge::roles::{Role, captured, position_of_job, role_of_step};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
@@ -23,10 +25,15 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
                 .unwrap_or(command.tokens),
         ),
         CommandKind::Compound(branches) => {
-            let jobs = (branches.iter()).filter_map(|it| it.body.get(position_of_job(&it.body)?));
-            // Of equal ones, `max_by_key` takes the last.
-            let job = jobs.rev().max_by_key(|it| it.role());
-            job.map_or_else(|| format!("the '{}'", command.tokens[0].text), name_of_work)
+            let mut bodies = branches.iter().map(|branch| &branch.body);
+            let in_body = bodies.find_map(|body| body.get(position_of_work(body)?));
+            // As in `if JOB; then curl URL; fi`. Of equal ones, `max_by_key` takes the last.
+            let steps = steps(command.tokens);
+            let likeliest = steps
+                .iter()
+                .rev()
+                .max_by_key(|it| (does_work(it), role_without_condition(it)));
+            in_body.map_or_else(|| name_of(likeliest), name_of_work)
         }
     }
 }

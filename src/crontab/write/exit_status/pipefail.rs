@@ -1,22 +1,15 @@
 //! `set -o pipefail`: which shell has it, and which commands it would harm.
 
-use super::dry_run::{Effect, effect_of_failure};
-use super::main_program::innermost_pipelines;
-use super::names::first_program;
-use super::unclear::logs_ping;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::roles::{FILTERS, Role};
+use crate::crontab::judge::roles::FILTERS;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
-use crate::crontab::read::syntax::{self, AndOr, Pipeline};
+use crate::crontab::read::syntax;
 
 /// The shells that are certain to have it.
 const SHELLS: &str = "ash bash ksh zsh";
-
-/// Each ping takes dry runs of its own, so a script with very many must not be tried to its end.
-const PINGS_MAX: usize = 8;
 
 /// Returns what has to stand in place of a shell's name.
 pub(super) fn shell_with_pipefail(shell: &str, job: &JobLine<'_>, host: &dyn CronHost) -> String {
@@ -49,20 +42,6 @@ pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
         .filter(|steps| steps.len() > 1);
     let culprit = affected.flatten().chain(inner).find(would_fail)?;
     Some(culprit.program().to_owned())
-}
-
-/// Returns a ping whose failure a pipe hides, but would fail the script with the option, as in `JOB && curl URL | ts`.
-pub(super) fn ping_that_would_count(script: &[AndOr<'_>]) -> Option<String> {
-    let pipelines = innermost_pipelines(script);
-    // Without another program, the request is the job.
-    let has_job = (pipelines.iter()).any(|it| it.role() > Role::Ping && !logs_ping(it));
-    let pings = pipelines
-        .into_iter()
-        .filter(|it| has_job && it.commands.len() > 1 && logs_ping(it));
-    let counts =
-        |ping: &&Pipeline<'_>| effect_of_failure(script, ping.tokens) >= Effect::FailsAtOnce;
-    let ping = pings.take(PINGS_MAX).find(counts)?;
-    Some(first_program(ping.tokens))
 }
 
 /// Returns whether bash may read a script in another way than dash has.

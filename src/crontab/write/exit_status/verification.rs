@@ -4,12 +4,13 @@
 use std::ops::Range;
 
 use super::cause::Obstacle;
+use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
 use super::dry_run::{Effect, commands_after_failure, effect_of_failure};
 use super::main_program::innermost_pipelines;
 use super::names::main_program;
-use super::pipefail::ping_that_would_count;
-use super::work::is_own_program;
+use super::work::{does_work, is_own_program};
 use crate::crontab::judge::roles::Role;
+use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.
@@ -23,6 +24,7 @@ pub(super) struct Rewrite<'a, 't> {
     pub reports: &'a [Range<usize>],
     /// Whether a failure begins to count that a `||` has handled so far.
     pub changes_handler: bool,
+    pub had_pipefail: bool,
     pub adds_pipefail: bool,
 }
 
@@ -33,34 +35,25 @@ struct Program<'a, 't> {
 }
 
 impl<'a, 't> Rewrite<'a, 't> {
-    /// Returns why the new script must not be offered.
-    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+    /// Returns the names of the programs whose failures the new script still hides, or why it must not be offered.
+    pub(super) fn verify(&self) -> Result<Vec<String>, Obstacle> {
         // No change adds a program, and only pings at the end move to a hook. So the others form pairs.
         let pairs = programs_of(self.old).zip(programs_of(self.new));
         let mut programs = Vec::from_iter(pairs.map(|(old, new)| Program { old, new }));
         if programs.len() > PROGRAMS_MAX {
-            return Some(Obstacle::TooIntricate);
-        }
-        if self.adds_pipefail
-            && let Some(program) = ping_that_would_count(self.new)
-        {
-            return Some(Obstacle::FailsUnderPipefail {
-                program,
-                last_counts: true,
-            });
+            return Err(Obstacle::TooIntricate);
         }
         programs.retain(|it| !self.only_reports(it));
         // The handler in `set -e; (JOB || logger failed); JOB2` is there so that JOB2 runs after a failure too.
         if self.changes_handler && programs.iter().any(|it| self.failure_skips_more(it)) {
-            return Some(Obstacle::TooIntricate);
+            return Err(Obstacle::TooIntricate);
         }
-        // In `JOB; s=$?; /opt/clean; exit $s`, the author has chosen the job, and what follows only cleans up.
-        let is_chosen =
-            |it: &Program<'_, '_>| effect_of_failure(self.old, it.old.tokens) == Effect::FailsAtEnd;
-        let mut candidates = programs.iter().take_while(|it| !is_chosen(it));
-        let hidden = candidates.find(|it| self.is_hidden_job(it))?;
-        let job = main_program(&hidden.old.commands[0]);
-        Some(Obstacle::StillHidden { job })
+        programs.retain(|it| steps(it.old.tokens).iter().any(does_work));
+        let hidden = self.hidden_programs(&programs)?;
+        match self.ping_that_counts() {
+            Some(ping) => Err(Obstacle::PingWouldCount { ping }),
+            None => Ok(hidden),
+        }
     }
 
     fn only_reports(&self, program: &Program<'_, '_>) -> bool {
@@ -73,9 +66,32 @@ impl<'a, 't> Rewrite<'a, 't> {
             < commands_after_failure(self.old, program.old.tokens)
     }
 
-    fn is_hidden_job(&self, program: &Program<'_, '_>) -> bool {
-        (program.old.role() == Role::Job || is_own_program(program.old))
-            && effect_of_failure(self.new, program.new.tokens) == Effect::Hidden
+    /// Returns the names of the programs whose failures stay hidden, unless one of them is likely to be a job.
+    fn hidden_programs(&self, programs: &[Program<'_, '_>]) -> Result<Vec<String>, Obstacle> {
+        // In `JOB; s=$?; /opt/clean; exit $s`, the author has chosen the job, and what follows only cleans up.
+        let is_chosen =
+            |it: &Program<'_, '_>| effect_of_failure(self.old, it.old.tokens) == Effect::FailsAtEnd;
+        let is_hidden =
+            |it: &&Program<'_, '_>| effect_of_failure(self.new, it.new.tokens) == Effect::Hidden;
+        let hidden = programs
+            .iter()
+            .take_while(|it| !is_chosen(it))
+            .filter(is_hidden);
+        let hidden = Vec::from_iter(hidden.map(|it| it.old));
+        let are_all_hidden = hidden.len() == programs.len();
+        let is_job =
+            |it: &&&Pipeline<'_>| are_all_hidden || it.role() == Role::Job || is_own_program(it);
+        let name = |program: &&Pipeline<'_>| main_program(&program.commands[0]);
+        match hidden.iter().find(is_job) {
+            Some(job) => Err(Obstacle::StillHidden { job: name(job) }),
+            None => Ok(Vec::from_iter(hidden.iter().map(name))),
+        }
+    }
+
+    fn ping_that_counts(&self) -> Option<String> {
+        let after_job = counted_ping(self.new, self.had_pipefail || self.adds_pipefail);
+        let in_pipe = || ping_that_pipefail_would_count(self.new).filter(|_| self.adds_pipefail);
+        after_job.map(|it| it.ping).or_else(in_pipe)
     }
 }
 

@@ -61,6 +61,8 @@ pub(super) struct Outcome {
     pub calls: usize,
     /// Where the commands stand that have printed or sent a message.
     pub messages: Vec<usize>,
+    /// Where the pipes stand that have run. Only one command of each is played.
+    pub pipes: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
     /// How many commands were run, other than the job, assignments, `exit` and `true`.
@@ -213,6 +215,7 @@ impl Shell {
         } else if let [only] = &pipeline.commands[..] {
             self.command(only)?;
         } else {
+            self.outcome.pipes.push(pipeline.tokens[0].span.start);
             // As under `pipefail`, because a pipe that hides the status gets a remark of its own.
             let mut commands = pipeline.commands.iter();
             let with_job = commands.find(|command| self.has_job(command.tokens));

@@ -3,7 +3,7 @@
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
-use super::super::counted_ping::counted_ping;
+use super::super::counted_ping::{CountedPing, counted_ping};
 use super::super::dry_run::is_lost_in_trap;
 use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_failure};
 use super::super::names::{first_program, main_program};
@@ -155,18 +155,19 @@ impl<'s, 'a> Script<'s, 'a> {
 
     fn look_for_other_counted_ping(&mut self) {
         if self.context.cause.is_none()
-            && let Some(cause) = counted_ping(self.commands, self.has_pipefail)
+            && let Some(CountedPing { job, ping }) = counted_ping(self.commands, self.has_pipefail)
         {
-            self.found(cause);
+            self.found(Cause::Ping { job, by: ping });
             self.give_up(Obstacle::UnclearIntent);
         }
     }
 
     fn verify_changes(&mut self, call: &ShellCall) {
-        let text = self.rewritten();
-        if (text == self.text && !self.needs_pipefail) || self.context.obstacle.is_some() {
+        // Even a script without changes is part of the new entry.
+        if self.context.cause.is_none() || self.context.obstacle.is_some() {
             return;
         }
+        let text = self.rewritten();
         let tokens = shell::tokens(&text).unwrap_or_default();
         let Some(mut new) = syntax::parse(&tokens) else {
             return self.give_up(Obstacle::TooIntricate);
@@ -177,9 +178,13 @@ impl<'s, 'a> Script<'s, 'a> {
             new: &new,
             reports: &self.reports,
             changes_handler: self.changes_handler,
+            had_pipefail: self.has_pipefail,
             adds_pipefail: self.needs_pipefail,
         };
-        self.context.obstacle = rewrite.obstacle();
+        match rewrite.verify() {
+            Ok(hidden) => self.context.assumptions.stay_hidden.extend(hidden),
+            Err(obstacle) => self.give_up(obstacle),
+        }
     }
 
     /// Turns each `&>FILE` into `>FILE 2>&1`.
