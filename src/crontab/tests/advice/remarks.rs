@@ -203,6 +203,7 @@ fn there_is_no_new_entry_in_which_a_ping_would_fail_the_job() {
     let table = "
         JOB | logger && curl u | logger        => a failure of curl must not fail the job
         JOB | ts >>log && curl u | ts >>log    => a failure of curl must not fail the job
+        JOB | ts && (curl u) | ts              => a failure of curl must not fail the job
         curl u/go | ts && JOB | ts             => a failure of curl must not fail the job
         (set -e; JOB; curl u) 2>&1 | logger    => a failure of curl must not fail the job
         sh -c 'set -e; JOB; curl u' | logger   => a failure of curl must not fail the job

@@ -79,8 +79,7 @@ pub(super) fn is_sent_in_good_run(
     let mut runs = good_runs(End::Script, job)
         .into_iter()
         .map(|it| play(script, it));
-    let start = message[0].span.start;
-    runs.any(|run| run.messages.contains(&start) || run.pipes.contains(&start))
+    runs.any(|run| run.messages.contains(&message[0].span.start))
 }
 
 /// Returns how many other commands run if the pipeline at the beginning of `job` fails.

@@ -61,8 +61,6 @@ pub(super) struct Outcome {
     pub calls: usize,
     /// Where the commands stand that have printed or sent a message.
     pub messages: Vec<usize>,
-    /// Where the pipes stand that have run. Only one command of each is played.
-    pub pipes: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
     /// How many commands were run, other than the job, assignments, `exit` and `true`.
@@ -215,13 +213,7 @@ impl Shell {
         } else if let [only] = &pipeline.commands[..] {
             self.command(only)?;
         } else {
-            self.outcome.pipes.push(pipeline.tokens[0].span.start);
-            // As under `pipefail`, because a pipe that hides the status gets a remark of its own.
-            let mut commands = pipeline.commands.iter();
-            let with_job = commands.find(|command| self.has_job(command.tokens));
-            if let Some(command) = with_job.or(pipeline.commands.last()) {
-                self.subshell(command.tokens, |shell| shell.command(command))?;
-            }
+            self.pipe(&pipeline.commands)?;
         }
         if pipeline.is_negated {
             self.end_with(self.has_succeeded().into())?;
@@ -230,6 +222,19 @@ impl Shell {
         let is_fatal = pipeline.is_under_errexit && (is_job || !is_group_in_same_shell(pipeline));
         if is_fatal && !self.has_succeeded() && !self.is_before_job() {
             return Break(Leave::Shell);
+        }
+        Continue(())
+    }
+
+    /// The command with the job decides the status, as under `pipefail`. A pipe that hides it gets a remark of its own.
+    fn pipe(&mut self, commands: &[Command<'_>]) -> Flow {
+        let with_job = commands.iter().position(|it| self.has_job(it.tokens));
+        let deciding = with_job.unwrap_or(commands.len() - 1);
+        let others = (0..commands.len()).filter(|at| *at != deciding);
+        let status_before = self.variables.last_status;
+        for command in others.chain([deciding]).map(|at| &commands[at]) {
+            self.variables.last_status = status_before;
+            self.subshell(command.tokens, |shell| shell.command(command))?;
         }
         Continue(())
     }
