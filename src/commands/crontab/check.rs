@@ -17,6 +17,7 @@ pub(super) fn check(
     let machine = Machine::new(&args.store);
     let mut problems = Vec::new();
     let mut warnings = Vec::new();
+    let mut advice = Vec::new();
     match input.table(args, &machine) {
         Ok(table) => {
             problems = crontab::check(&table, &machine);
@@ -24,15 +25,19 @@ pub(super) fn check(
             if args.strict {
                 problems.append(&mut warnings);
             }
-            let advice = crontab::advice(&table, &machine);
-            warnings.extend(advice.iter().map(Advice::in_one_line));
+            advice = crontab::advice(&table, &machine);
         }
         Err(problem) => problems.push(problem),
+    }
+    let is_unattended = !output::is_interactive() && !console.verbose;
+    // `--check >/dev/null` has never printed advice, not even beside a mistake, and cron would mail it.
+    if problems.is_empty() || !is_unattended {
+        warnings.extend(advice.iter().map(Advice::in_one_line));
     }
     problems.sort_by_key(|note| note.line);
     warnings.sort_by_key(|note| note.line);
     // Cron would mail them after each check that has passed.
-    let hides_warnings = problems.is_empty() && !output::is_interactive() && !console.verbose;
+    let hides_warnings = problems.is_empty() && is_unattended;
     if !hides_warnings {
         for warning in &warnings {
             console.notice(&input.describe(warning));

@@ -20,7 +20,7 @@ use crate::schedule::Preference;
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
 const COUNT_LATER_FAILURES: &str =
-    "with || s=$? after each later command whose failure is to count too";
+    "with || s=$? after each later command whose failure is to count too, unless it has a test";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -236,9 +236,11 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             );
         }
         Cause::Trap { .. } => {
-            return "keep the key, and write the trap as 's=$?; …; exit $s', with $s in place of the \
-                    next $?; other signals need a trap of their own, which ends with exit 1"
-                .to_owned();
+            return format!(
+                "keep the key, and write the trap as 's=$?; …; exit $s', with $s in place of the \
+                 next $?, and {COUNT_LATER_FAILURES}; other signals need a trap of their own, which \
+                 ends with exit 1"
+            );
         }
         Cause::HttpError => {
             return "unless that request is only a ping, keep the key, and give curl the option \
@@ -263,8 +265,8 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
         }
         Cause::Handled { job, .. } => (
             job,
-            "JOB || { s=$?; …; exit $s; }, unless a later command has to run after a failure too; \
-             a check goes before that, as CHECK || exit 0",
+            "JOB || { s=$?; …; exit $s; }, or use a script if a later command has to run after a \
+             failure too; a check goes before that, as CHECK || exit 0",
         ),
         Cause::Hidden { job } => (
             job,

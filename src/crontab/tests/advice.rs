@@ -1,6 +1,7 @@
 //! What the conversion and `--check` advise without changing their exit status.
 
 mod new_entries;
+mod real_shell;
 mod remarks;
 mod undoing;
 

@@ -156,6 +156,9 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         /opt/check && JOB &                    => NO_CHECK
         /opt/check | mail -E ops               => NO_CHECK
         JOB; sleep 5 && curl u                 => NO_CHECK, and curl is PING
+        JOB; tar cf a b && rm b; date          => NO_CHECK, and a failure of tar or rm HIDDEN
+        docker stop a; JOB; docker start a     => NO_CHECK, and a failure of the first docker HIDDEN
+        /opt/check || exit 0; JOB; date        => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";
     for (command, conditions) in cases(table) {

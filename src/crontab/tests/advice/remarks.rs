@@ -194,6 +194,10 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         bash -o pipefail -c 'JOB && { curl u || true; } | logger' =>
         bash -o pipefail -c 'JOB && curl u | ts >>log' => status of curl too
         bash -o pipefail -c 'JOB && curl u | /opt/import' =>
+        JOB && echo done | curl -d @- u        => status of curl too
+        JOB && { echo done | curl -d @- u || true; } =>
+        JOB && curl -f -d @- u <dump           =>
+        set -e; JOB; { curl u; } | logger      =>
         /opt/check || exit 0; curl -f u        =>";
     assert_remarks(table);
 }
@@ -204,6 +208,9 @@ fn there_is_no_new_entry_in_which_a_ping_would_fail_the_job() {
         JOB | logger && curl u | logger        => a failure of curl must not fail the job
         JOB | ts >>log && curl u | ts >>log    => a failure of curl must not fail the job
         JOB | ts && (curl u) | ts              => a failure of curl must not fail the job
+        (set -e; curl u/go; JOB) | ts          => a failure of curl must not fail the job
+        (JOB && echo ok | curl -d @- u) | ts   => a failure of curl must not fail the job
+        { date; curl -f u/run; } | ts          => write instead
         curl u/go | ts && JOB | ts             => a failure of curl must not fail the job
         (set -e; JOB; curl u) 2>&1 | logger    => a failure of curl must not fail the job
         sh -c 'set -e; JOB; curl u' | logger   => a failure of curl must not fail the job
@@ -269,6 +276,8 @@ fn a_trap_for_exit_counts_whichever_way_its_shell_ends() {
         set -e; trap 'curl u' TERM; JOB        =>
         trap 'rm -f a; exit $?' INT TERM EXIT; JOB => of the trap for EXIT, not of job
         trap 'curl u/$?; exit $?' EXIT; JOB    => with $s in place of the next $?
+        trap '/opt/b; exit $?' EXIT; JOB       => with || s=$? after each later command
+        trap 's=$?; /opt/b || s=$?; exit $s' EXIT; JOB =>
         trap 'rm -f a; exit 0' 0 1 2 15; JOB   => of the trap for EXIT, not of job
         trap 'rm -f a; exit $?' EXIT; JOB; date => into a script
         trap 'rm -f a; exit 0' EXIT; rsync a b | ts => into a script
@@ -303,8 +312,10 @@ fn advice_does_not_skip_later_commands_unasked() {
     let table = "
         set -e; ( JOB || logger failed ); /opt/b => into a script
         set -e; JOB || logger failed; kill $p  => into a script
+        { JOB; date; } >>log && docker start a => into a script
+        { JOB; date; } >>log && curl u         => write instead
         { JOB || logger failed; } && /opt/b    => into a script
-        JOB || /opt/page; /opt/b               => unless a later command has to run after a failure
+        JOB || /opt/page; /opt/b               => a script if a later command has to run after a failure
         set -e; curl u/go; JOB && curl u || curl v => write instead
         set -e; JOB || logger failed; /opt/b   => into a script
         set -e; JOB || s=$?; mail -s $s ops    => into a script

@@ -7,8 +7,8 @@ use super::trap::Trap;
 use super::unclear::may_do_work;
 use super::work::is_own_program;
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::steps::steps;
-use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
+use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
 const PROGRAMS_MAX: usize = 4;
@@ -17,6 +17,15 @@ const PROGRAMS_MAX: usize = 4;
 pub(super) struct CountedPing {
     pub job: String,
     pub ping: String,
+}
+
+/// A request that may be only a ping.
+struct Ping<'a, 't> {
+    /// The position of its pipeline among all.
+    at: usize,
+    request: &'a Command<'t>,
+    /// Whether a pipe hides its status, unless the shell has `pipefail`.
+    is_before_pipe: bool,
 }
 
 /// Returns a ping that fails a finished job, as in `if JOB; then curl URL; else exit 1; fi`,
@@ -31,48 +40,73 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
 
     // With `curl URL || …`, the user has said what a failure of the request means.
     let is_handled = |at: usize| pipelines.get(at + 1).is_some_and(|it| it.runs_on_failure);
-    let is_ping = |it: &Pipeline<'_>| may_be_ping(it) && (has_pipefail || it.commands.len() == 1);
-    let pings = (0..pipelines.len()).filter(|at| is_ping(pipelines[*at]) && !is_handled(*at));
-    let pings = Vec::from_iter(pings);
-    let job = job_among(&pipelines[..*pings.last()?], script)?;
+    let mut pings = pings_among(&pipelines);
+    pings.retain(|it| (has_pipefail || !it.is_before_pipe) && !is_handled(it.at));
+    let job = job_among(&pipelines[..pings.last()?.at], script)?;
 
     // In `curl URL || curl OTHER`, the second request stands in for the first.
-    let follows_success = |&at: &usize| {
+    let follows_success = |&&Ping { at, .. }: &&Ping<'_, '_>| {
         let is_second_try = pipelines[at].runs_on_failure && pipelines[at - 1].is_ping();
         let first_try = pipelines[at - usize::from(is_second_try)];
-        is_sent_in_good_run(script, pipelines[job].tokens, first_try.tokens)
+        is_sent_in_good_run(script, pipelines[job].tokens, first_try.commands[0].tokens)
     };
-    let later = pings.into_iter().filter(|at| *at > job);
+    let later = pings.iter().filter(|it| it.at > job);
     let ping = (later.take(PROGRAMS_MAX))
         .filter(follows_success)
-        .find(|at| counts(pipelines[*at], script))?;
+        .find(|it| counts(pipelines[it.at], script))?;
     Some(CountedPing {
         job: main_program(&pipelines[job].commands[0]),
-        ping: first_program(pipelines[ping].tokens),
+        ping: first_program(ping.request.tokens),
     })
 }
 
 /// Returns a ping whose failure only a pipe hides. Even one before the job matters, as in `curl URL | ts && JOB`.
 pub(super) fn ping_that_pipefail_would_count(script: &[AndOr<'_>]) -> Option<String> {
+    let pipelines = innermost_pipelines(script);
+    let mut pings = pings_among(&pipelines);
+    let has_ping = |work: &&Pipeline<'_>| {
+        (pings.iter()).any(|it| span_of(work.tokens).contains(&span_of(it.request.tokens).start))
+    };
     // Without other work, the request is the job.
-    let work = pipelines_with_work(script);
-    let has_job = work.iter().any(|it| !may_be_ping(it));
-    let mut pings = innermost_pipelines(script);
-    pings.retain(|it| has_job && it.commands.len() > 1 && may_be_ping(it));
-    let ping = pings
-        .iter()
-        .take(PROGRAMS_MAX)
-        .find(|it| counts(it, script))?;
-    Some(first_program(ping.tokens))
+    if pipelines_with_work(script).iter().all(has_ping) {
+        return None;
+    }
+    pings.retain(|it| it.is_before_pipe);
+    let mut first_ones = pings.iter().take(PROGRAMS_MAX);
+    let ping = first_ones.find(|it| counts(pipelines[it.at], script))?;
+    Some(first_program(ping.request.tokens))
 }
 
-/// Returns whether a pipeline is a request that does no work of its own, with whatever logs its output.
-fn may_be_ping(pipeline: &Pipeline<'_>) -> bool {
-    let request = &pipeline.commands[0];
-    matches!(request.kind, CommandKind::Simple)
-        && request.role() == Role::Ping
+fn pings_among<'a, 't>(pipelines: &[&'a Pipeline<'t>]) -> Vec<Ping<'a, 't>> {
+    let writers = pipelines
+        .iter()
+        .flat_map(|it| it.commands.iter().rev().skip(1));
+    let writers = Vec::from_iter(writers.map(|command| span_of(command.tokens)));
+    let pings = pipelines.iter().enumerate().filter_map(|(at, pipeline)| {
+        let request = request_of_ping(pipeline)?;
+        let start = span_of(request.tokens).start;
+        let is_before_pipe = writers.iter().any(|writer| writer.contains(&start));
+        Some(Ping {
+            at,
+            request,
+            is_before_pipe,
+        })
+    });
+    Vec::from_iter(pings)
+}
+
+/// Returns the request of a pipeline that does no work of its own, as in `echo done | curl -d @- URL | ts`.
+fn request_of_ping<'a, 't>(pipeline: &'a Pipeline<'t>) -> Option<&'a Command<'t>> {
+    let at = (pipeline.commands.iter()).position(|it| it.role() > Role::Incidental)?;
+    let request = &pipeline.commands[at];
+    let posts_message = |step: &ShellStep| {
+        at > 0 && step.is_one_of("curl") && step.arguments().any(|it| it.ends_with("@-"))
+    };
+    let is_ping = matches!(request.kind, CommandKind::Simple)
+        && (request.role() == Role::Ping || steps(request.tokens).iter().any(posts_message))
         && (Role::Ping..Role::Job).contains(&pipeline.role())
-        && !may_do_work(std::slice::from_ref(pipeline))
+        && !may_do_work(std::slice::from_ref(pipeline));
+    is_ping.then_some(request)
 }
 
 fn counts(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {

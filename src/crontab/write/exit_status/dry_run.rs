@@ -48,8 +48,10 @@ pub(super) fn failure_counts_after(
 pub(super) enum Effect {
     /// The script succeeds, with no sign that this is meant.
     Hidden,
-    /// It succeeds, but the program looks like a check, or its failure is ignored on purpose.
-    MayBeMeant,
+    /// It succeeds, but the program decides about other work, as a check does.
+    LikeCheck,
+    /// It succeeds, because the failure is ignored on purpose or the program is repeated.
+    Meant,
     /// It skips other work, and fails.
     FailsAtOnce,
     /// It does all other work, and then fails.
@@ -67,7 +69,7 @@ pub(super) fn effect_of_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Eff
             effects.extend(runs.iter().map(|bad_run| effect(&good_run, bad_run)));
         }
     }
-    effects.into_iter().max().unwrap_or(Effect::MayBeMeant)
+    effects.into_iter().max().unwrap_or(Effect::Meant)
 }
 
 /// Returns whether a message, such as a ping, may be sent although the job has succeeded.
@@ -79,12 +81,19 @@ pub(super) fn is_sent_in_good_run(
     let mut runs = good_runs(End::Script, job)
         .into_iter()
         .map(|it| play(script, it));
-    runs.any(|run| run.messages.contains(&message[0].span.start))
+    runs.any(|run| (run.commands.iter()).any(|(start, _)| *start == message[0].span.start))
 }
 
-/// Returns how many other commands run if the pipeline at the beginning of `job` fails.
-pub(super) fn commands_after_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> usize {
-    bad_runs(script, job).iter().map(|run| run.commands).sum()
+/// Returns the offsets and the programs of the other commands that run if the pipeline at the beginning of `job` fails.
+pub(super) fn commands_despite_failure(
+    script: &[AndOr<'_>],
+    job: &[ShellToken],
+) -> Vec<(usize, String)> {
+    Vec::from_iter(
+        bad_runs(script, job)
+            .into_iter()
+            .flat_map(|run| run.commands),
+    )
 }
 
 /// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.
@@ -104,7 +113,8 @@ fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {
     match bad_run.status {
         // Even an `exit 0` in a trap is rather a habit than a decision about the job.
         0 if bad_run.has_lost_failure_in_trap => Effect::Hidden,
-        0 if is_ignored || is_repeated || is_like_check(good_run, bad_run) => Effect::MayBeMeant,
+        0 if is_ignored || is_repeated => Effect::Meant,
+        0 if is_like_check(good_run, bad_run) => Effect::LikeCheck,
         0 => Effect::Hidden,
         _ if bad_run.work.len() < good_run.work.len() => Effect::FailsAtOnce,
         _ => Effect::FailsAtEnd,

@@ -32,7 +32,7 @@ pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option
             Effect::FailsAtOnce if !has_own_program || is_status_saved(program, script) => {
                 return None;
             }
-            Effect::Hidden | Effect::FailsAtOnce | Effect::MayBeMeant => {}
+            Effect::Hidden | Effect::FailsAtOnce | Effect::LikeCheck | Effect::Meant => {}
         }
     }
     None

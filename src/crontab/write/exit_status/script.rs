@@ -53,8 +53,6 @@ pub(super) struct Script<'s, 'a> {
     /// Whether `set -e` is on anywhere in it.
     has_errexit: bool,
     needs_pipefail: bool,
-    /// Whether a `||` has been made to pass the job's failure on.
-    changes_handler: bool,
     /// Where the commands stand whose failures stop counting.
     reports: Vec<Range<usize>>,
 }
@@ -82,7 +80,6 @@ impl<'s, 'a> Script<'s, 'a> {
             has_pipefail: false,
             has_errexit: false,
             needs_pipefail: false,
-            changes_handler: false,
             reports: Vec::new(),
         }
     }
@@ -112,10 +109,13 @@ impl<'s, 'a> Script<'s, 'a> {
 
     /// Notes that the failure of these commands no longer counts.
     fn stop_counting(&mut self, commands: &[ShellToken]) {
-        let script = shell::tokens(self.text).unwrap_or_default();
-        let names = names_of_work(commands, &script);
+        let names = self.names_of_work(commands);
         self.context.assumptions.only_report.extend(names);
         self.reports.push(span_of(commands));
+    }
+
+    fn names_of_work(&self, commands: &[ShellToken]) -> Vec<String> {
+        names_of_work(commands, &shell::tokens(self.text).unwrap_or_default())
     }
 
     /// Returns the command that gives the kept status to what encloses it.

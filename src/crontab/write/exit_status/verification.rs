@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::cause::Obstacle;
 use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
-use super::dry_run::{Effect, commands_after_failure, effect_of_failure};
+use super::dry_run::{Effect, commands_despite_failure, effect_of_failure};
 use super::main_program::innermost_pipelines;
 use super::names::main_program;
 use super::work::{does_work, is_own_program};
@@ -14,7 +14,7 @@ use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.
-const PROGRAMS_MAX: usize = 32;
+const PROGRAMS_MAX: usize = 16;
 
 /// A script before and after its changes.
 pub(super) struct Rewrite<'a, 't> {
@@ -22,8 +22,6 @@ pub(super) struct Rewrite<'a, 't> {
     pub new: &'a [AndOr<'t>],
     /// Where the commands stand in the old script that the warning takes for mere reports.
     pub reports: &'a [Range<usize>],
-    /// Whether a failure begins to count that a `||` has handled so far.
-    pub changes_handler: bool,
     pub had_pipefail: bool,
     pub adds_pipefail: bool,
 }
@@ -35,17 +33,17 @@ struct Program<'a, 't> {
 }
 
 impl<'a, 't> Rewrite<'a, 't> {
-    /// Returns the names of the programs whose failures the new script still hides, or why it must not be offered.
-    pub(super) fn verify(&self) -> Result<Vec<String>, Obstacle> {
+    /// Returns the programs whose failures the new script still hides, or why it must not be offered.
+    pub(super) fn verify(&self) -> Result<Vec<&'a Pipeline<'t>>, Obstacle> {
         // No change adds a program, and only pings at the end move to a hook. So the others form pairs.
         let pairs = programs_of(self.old).zip(programs_of(self.new));
         let mut programs = Vec::from_iter(pairs.map(|(old, new)| Program { old, new }));
         if programs.len() > PROGRAMS_MAX {
             return Err(Obstacle::TooIntricate);
         }
-        programs.retain(|it| !self.only_reports(it));
+        programs.retain(|it| !self.is_in_report(span_of(it.old.tokens).start));
         // The handler in `set -e; (JOB || logger failed); JOB2` is there so that JOB2 runs after a failure too.
-        if self.changes_handler && programs.iter().any(|it| self.failure_skips_more(it)) {
+        if programs.iter().any(|it| self.failure_skips_more(it)) {
             return Err(Obstacle::TooIntricate);
         }
         programs.retain(|it| steps(it.old.tokens).iter().any(does_work));
@@ -56,36 +54,45 @@ impl<'a, 't> Rewrite<'a, 't> {
         }
     }
 
-    fn only_reports(&self, program: &Program<'_, '_>) -> bool {
-        let start = span_of(program.old.tokens).start;
-        self.reports.iter().any(|report| report.contains(&start))
+    fn is_in_report(&self, offset: usize) -> bool {
+        self.reports.iter().any(|report| report.contains(&offset))
     }
 
+    /// Returns whether the failure of a program newly keeps a command from running. That is right only for the
+    /// ping in `(JOB; date) && curl URL`.
     fn failure_skips_more(&self, program: &Program<'_, '_>) -> bool {
-        commands_after_failure(self.new, program.new.tokens)
-            < commands_after_failure(self.old, program.old.tokens)
+        let mut new = commands_despite_failure(self.new, program.new.tokens);
+        let mut old = commands_despite_failure(self.old, program.old.tokens);
+        old.retain(|(offset, _)| !self.is_in_report(*offset));
+        old.iter().any(|(_, name)| {
+            let counterpart = new.iter().position(|(_, other)| other == name);
+            counterpart.map(|at| new.swap_remove(at)).is_none()
+        })
     }
 
-    /// Returns the names of the programs whose failures stay hidden, unless one of them is likely to be a job.
-    fn hidden_programs(&self, programs: &[Program<'_, '_>]) -> Result<Vec<String>, Obstacle> {
+    /// Returns the programs whose failures stay hidden, unless one of them is likely to be a job.
+    fn hidden_programs(
+        &self,
+        programs: &[Program<'a, 't>],
+    ) -> Result<Vec<&'a Pipeline<'t>>, Obstacle> {
         // In `JOB; s=$?; /opt/clean; exit $s`, the author has chosen the job, and what follows only cleans up.
         let is_chosen =
             |it: &Program<'_, '_>| effect_of_failure(self.old, it.old.tokens) == Effect::FailsAtEnd;
-        let is_hidden =
-            |it: &&Program<'_, '_>| effect_of_failure(self.new, it.new.tokens) == Effect::Hidden;
-        let hidden = programs
-            .iter()
-            .take_while(|it| !is_chosen(it))
-            .filter(is_hidden);
-        let hidden = Vec::from_iter(hidden.map(|it| it.old));
-        let are_all_hidden = hidden.len() == programs.len();
-        let is_job =
-            |it: &&&Pipeline<'_>| are_all_hidden || it.role() == Role::Job || is_own_program(it);
-        let name = |program: &&Pipeline<'_>| main_program(&program.commands[0]);
-        match hidden.iter().find(is_job) {
-            Some(job) => Err(Obstacle::StillHidden { job: name(job) }),
-            None => Ok(Vec::from_iter(hidden.iter().map(name))),
+        let mut hidden = Vec::new();
+        for program in programs.iter().take_while(|it| !is_chosen(it)) {
+            let effect = effect_of_failure(self.new, program.new.tokens);
+            if effect > Effect::LikeCheck {
+                continue;
+            }
+            hidden.push(program.old);
+            let is_job = program.old.role() == Role::Job || is_own_program(program.old);
+            // If no failure counts at all, the changes have achieved nothing.
+            if (is_job && effect == Effect::Hidden) || hidden.len() == programs.len() {
+                let job = main_program(&program.old.commands[0]);
+                return Err(Obstacle::StillHidden { job });
+            }
         }
+        Ok(hidden)
     }
 
     fn ping_that_counts(&self) -> Option<String> {

@@ -83,6 +83,20 @@ fn the_advice_changes_no_status_and_is_counted_where_it_is_not_shown() {
 }
 
 #[test]
+fn a_mistake_in_another_line_does_not_make_cron_mail_the_advice() {
+    let text = crontab(
+        &["--local"],
+        &format!("{NIGHTLY}/opt/dump | gzip >dump.gz\n"),
+    )
+    .code(0);
+    let text = format!("{}{NIGHTLY}/opt/unlocked\n", text.text());
+    crontab(&["--check", "--strict"], &text).code(1).quiet();
+    crontab(&["--check", "--strict", "-v"], &text)
+        .code(1)
+        .says(&["the exit status of gzip, not of dump"]);
+}
+
+#[test]
 fn install_shows_the_entry_to_write_instead_and_converts_as_before() {
     let host = Host::new(&format!(
         "{NIGHTLY}/opt/dump && curl https://ping.example\n"

@@ -63,8 +63,8 @@ pub(super) struct Outcome {
     pub messages: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
-    /// How many commands were run, other than the job, assignments, `exit` and `true`.
-    pub commands: usize,
+    /// Where each command stands that has run, and its program. The job and assignments are left out.
+    pub commands: Vec<(usize, String)>,
     /// The words of each command that has done work, as far as they are known. The job has none.
     pub work: Vec<Vec<Option<String>>>,
 }

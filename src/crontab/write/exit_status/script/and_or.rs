@@ -136,7 +136,6 @@ impl Script<'_, '_> {
         if may_handle_check(parts) || handling.iter().any(is_exit) {
             self.give_up(Obstacle::UnclearIntent);
         }
-        self.changes_handler = true;
         let opening = format!("{{ {}=$?; ", self.variable);
         self.edits.insert(span_of(first.tokens).start, opening);
         self.read_kept_status(first.tokens);

@@ -177,12 +177,15 @@ impl<'s, 'a> Script<'s, 'a> {
             old: self.commands,
             new: &new,
             reports: &self.reports,
-            changes_handler: self.changes_handler,
             had_pipefail: self.has_pipefail,
             adds_pipefail: self.needs_pipefail,
         };
         match rewrite.verify() {
-            Ok(hidden) => self.context.assumptions.stay_hidden.extend(hidden),
+            Ok(hidden) => {
+                let names =
+                    Vec::from_iter(hidden.iter().flat_map(|it| self.names_of_work(it.tokens)));
+                self.context.assumptions.stay_hidden.extend(names);
+            }
             Err(obstacle) => self.give_up(obstacle),
         }
     }

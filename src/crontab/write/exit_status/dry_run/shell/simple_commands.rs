@@ -21,7 +21,8 @@ impl Shell {
 
     pub(super) fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
         let steps = steps(tokens);
-        self.outcome.commands += usize::from(steps.iter().any(|it| !it.is_one_of("exit true")));
+        let program = steps.first().map(|it| it.program().to_owned());
+        (self.outcome.commands).extend(program.map(|it| (tokens[0].span.start, it)));
         if steps.iter().any(does_work) {
             let words = tokens.iter().map(|word| self.variables.value_of(word));
             self.outcome.work.push(Vec::from_iter(words));

@@ -1,0 +1,106 @@
+//! The entries to write instead, for two jobs in any two places of a command, as a real shell runs them.
+
+use std::process::Command;
+
+use super::*;
+use crate::crontab::read::shell::tokens;
+
+/// Each `@` stands for a job. None of these says that its failure is to be ignored.
+const PLACES: &str = "
+    @
+    @; date
+    @ | logger
+    @ || logger failed
+    ( @ || logger failed )
+    @ || exit 1
+    @ && curl u
+    @ & wait $!
+    { @; date; } | logger
+    for d in a b; do @; done";
+
+/// The stand-ins for the programs print their names, and fail if `$failing` names them.
+const STAND_INS: &str = r#"
+    exec 3>&1
+    stand_in() { printf '%s ' "$1" >&3; [ "$1" != "$failing" ]; }
+    for name in first second curl date logger; do eval "$name() { stand_in $name; }"; done"#;
+
+/// What a script has done: the programs that it has called, and whether it has succeeded.
+struct Run {
+    programs: Vec<String>,
+    has_succeeded: bool,
+}
+
+fn run(script: &str, failing: &str) -> Run {
+    let script = format!(
+        "failing={failing}{STAND_INS}\n{}",
+        script.replace("/opt/", "")
+    );
+    #[expect(clippy::disallowed_methods, reason = "the test needs a shell")]
+    let output = Command::new("bash").args(["-c", &script]).output();
+    let output = output.expect("a shell");
+    let names = String::from_utf8(output.stdout).expect("names");
+    let mut programs = Vec::from_iter(names.split_whitespace().map(str::to_owned));
+    // The commands of a pipe run side by side.
+    programs.sort();
+    Run {
+        programs,
+        has_succeeded: output.status.success(),
+    }
+}
+
+/// Returns a script that does what dblock does with an entry.
+fn script_of(entry: &str) -> String {
+    let words = Vec::from_iter(tokens(entry).expect(entry).into_iter().map(|it| it.text));
+    let value_of = |option: &str| Some(&words[words.iter().position(|it| it == option)? + 1]);
+    let mut script = value_of("-c").expect(entry).clone();
+    if entry.contains("-o pipefail") {
+        script = format!("set -o pipefail; {script}");
+    }
+    match value_of("--on-success") {
+        Some(hook) => format!("({script}); s=$?; [ $s = 0 ] && {hook}; exit $s"),
+        None => script,
+    }
+}
+
+fn commands() -> Vec<String> {
+    let places = || PLACES.trim().lines().map(str::trim);
+    let mut commands = Vec::new();
+    for start in ["", "set -e; "] {
+        for first in places().map(|it| it.replace('@', "/opt/first")) {
+            let seconds = places().map(|it| it.replace('@', "/opt/second"));
+            commands.extend(seconds.map(|second| format!("{start}{first}; {second}")));
+        }
+    }
+    commands
+}
+
+#[test]
+fn a_command_without_a_remark_and_an_entry_to_write_instead_tell_the_truth() {
+    let mut new_entries = 0;
+    for command in commands() {
+        let script = match advice_for(&converted_entry(&command)).pop() {
+            None => command.clone(),
+            Some(Advice { entry: None, .. }) => continue,
+            Some(Advice {
+                entry: Some(entry), ..
+            }) => script_of(&entry),
+        };
+        new_entries += usize::from(script != command);
+        let good_run = run(&script, "none");
+        assert!(good_run.has_succeeded, "{script}");
+        assert_eq!(
+            good_run.programs,
+            run(&command, "none").programs,
+            "{script}"
+        );
+        assert!(run(&script, "curl").has_succeeded, "{script}");
+        assert!(!run(&script, "first").has_succeeded, "{script}");
+        assert!(!run(&script, "second").has_succeeded, "{script}");
+        // A pipe under `set -e` is the one exception, which the remark states.
+        let starts_second = |script| run(script, "first").programs.contains(&"second".to_owned());
+        if !(command.starts_with("set -e") && command.contains("| logger;")) {
+            assert_eq!(starts_second(&script), starts_second(&command), "{script}");
+        }
+    }
+    assert!(new_entries >= 50, "only {new_entries} new entries");
+}
