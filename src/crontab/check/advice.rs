@@ -162,8 +162,8 @@ fn describe(wrong: &WrongStatus) -> String {
         ),
         Err(Obstacle::PingWouldCount { ping }) => format!(
             "a failure of {ping} must not fail the job, so keep the key, write each mere ping as \
-             {{ REQUEST || true; }}, and check again; if a request does work, move the command \
-             into a script that exits with the status of the job"
+             {{ REQUEST || true; }}, and check again; if a request is a check or does work, \
+             move the command into a script that exits with the status of the job"
         ),
         Err(Obstacle::TooIntricate)
             if matches!(wrong.cause, Cause::Loop { .. } | Cause::LostVariable { .. }) =>
