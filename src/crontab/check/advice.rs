@@ -19,8 +19,8 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
-const COUNT_LATER_FAILURES: &str =
-    "with || s=$? after each later command whose failure is to count too, unless it has a test";
+const COUNT_LATER_FAILURES: &str = "with || s=$? after each later command whose failure is to count too, but not after \
+     [ … ] && COMMAND";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -187,6 +187,8 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
             conditions.push(
                 "no command has to run after a failure, which set -e would prevent".to_owned(),
             );
+        } else if wrong.assumptions.skips_commands {
+            conditions.push("no later command has to run after a failure".to_owned());
         }
     }
     match &wrong.assumptions.only_report[..] {
@@ -200,7 +202,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     if !wrong.assumptions.stay_hidden.is_empty() {
         let programs = wrong.assumptions.stay_hidden.join(" or ");
         conditions.push(format!(
-            "a failure of {programs} may still count as a success"
+            "a failure of {programs} may still count as a success (if not, use a script)"
         ));
     }
     let mut text = format!("if {}, ", conditions.join(", and "));

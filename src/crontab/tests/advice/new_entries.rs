@@ -159,12 +159,21 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB; tar cf a b && rm b; date          => NO_CHECK, and a failure of tar or rm HIDDEN
         docker stop a; JOB; docker start a     => NO_CHECK, and a failure of the first docker HIDDEN
         /opt/check || exit 0; JOB; date        => NO_CHECK
+        docker stop a && tar c a | gzip >b && docker start a => NO_CHECK, and SKIPS
+        for d in a b; do JOB $d; done && rclone copy a b => NO_CHECK, and SKIPS
+        sh -c 'JOB | gzip' && mv a b           => NO_CHECK, and SKIPS
+        /opt/pre && JOB | gzip                 => NO_CHECK
+        for d in a b; do JOB $d && rm $d; done => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";
     for (command, conditions) in cases(table) {
         let conditions = conditions
             .replace("NO_CHECK", "no part of the command fails in a good run")
-            .replace("HIDDEN", "may still count as a success")
+            .replace(
+                "HIDDEN",
+                "may still count as a success (if not, use a script)",
+            )
+            .replace("SKIPS", "no later command has to run after a failure")
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
         let advice = advice_for(&converted_entry(&command)).remove(0);

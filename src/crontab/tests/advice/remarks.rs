@@ -20,6 +20,7 @@ fn assert_remarks(table: &'static str) {
 fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
     let table = r#"
         JOB | gzip | logger                    => status of logger, not of job
+        sh -c 'cd /srv && JOB' | logger        => status of logger, not of job
         /opt/export; date                      => status of date, not of export
         php a.php; php b.php                   => status of b.php, not of a.php
         rsync a b; rsync c d                   => of the last rsync, not of the first
@@ -97,6 +98,9 @@ fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
         grep ERROR /log | mail ops             =>
         pidof daemon || JOB                    =>
         JOB && /opt/other && echo done         =>
+        JOB | gzip >a && aws s3 cp a b || echo no | mail ops => JOB || { s=$?
+        JOB | gzip >a && aws s3 cp a b || { s=$?; echo no | mail ops; exit $s; } => write instead
+        JOB | ts && curl -f https://a/cron.php => into a script
         JOB | grep ok                          => if a failure of the rest is to count too"#;
     assert_remarks(table);
 }

@@ -31,6 +31,12 @@ pub(in crate::crontab) enum Cause {
     Ping { job: String, by: String },
 }
 
+impl Cause {
+    pub(super) fn is_ping(&self) -> bool {
+        matches!(self, Self::Ping { .. })
+    }
+}
+
 /// What keeps dblock from writing a better command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Obstacle {
@@ -64,8 +70,10 @@ pub(in crate::crontab) struct Assumptions {
     pub has_no_check: bool,
     /// Whether a script has `set -e`, so that a failure which begins to count also skips what follows it.
     pub has_errexit: bool,
+    /// Whether it skips commands for another reason, such as an `&&` after a pipe.
+    pub skips_commands: bool,
     /// The programs whose failures stop counting. They must do no work of their own.
     pub only_report: Vec<String>,
-    /// The programs of the system whose failures still do not count.
+    /// The programs whose failures still do not count.
     pub stay_hidden: Vec<String>,
 }

@@ -84,25 +84,29 @@ pub(super) fn is_sent_in_good_run(
     runs.any(|run| (run.commands.iter()).any(|(start, _)| *start == message[0].span.start))
 }
 
-/// Returns the offsets and the programs of the other commands that run if the pipeline at the beginning of `job` fails.
-pub(super) fn commands_despite_failure(
+/// Returns the offsets and the programs of the other commands that run if the pipeline at the beginning of `job` fails
+/// in these rounds.
+pub(super) fn commands_that_run(
     script: &[AndOr<'_>],
     job: &[ShellToken],
+    failing: Option<Rounds>,
 ) -> Vec<(usize, String)> {
-    Vec::from_iter(
-        bad_runs(script, job)
-            .into_iter()
-            .flat_map(|run| run.commands),
-    )
+    let failing_calls = match failing {
+        None => 0,
+        Some(Rounds::First) => 1,
+        Some(Rounds::All) => usize::MAX,
+    };
+    let runs = bad_runs(script, job, failing_calls);
+    Vec::from_iter(runs.into_iter().flat_map(|run| run.commands))
 }
 
 /// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.
 pub(super) fn is_lost_in_trap(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
-    (bad_runs(script, job).iter()).any(|run| run.has_lost_failure_in_trap)
+    (bad_runs(script, job, usize::MAX).iter()).any(|run| run.has_lost_failure_in_trap)
 }
 
-fn bad_runs(script: &[AndOr<'_>], job: &[ShellToken]) -> [Outcome; 2] {
-    good_runs(End::Script, job).map(|it| play(script, it.failing(FAILURES[0], usize::MAX)))
+fn bad_runs(script: &[AndOr<'_>], job: &[ShellToken], failing_calls: usize) -> [Outcome; 2] {
+    good_runs(End::Script, job).map(|it| play(script, it.failing(FAILURES[0], failing_calls)))
 }
 
 fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {

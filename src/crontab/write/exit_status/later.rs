@@ -32,6 +32,15 @@ pub(super) fn fate_of_status(later: &[AndOr<'_>], at: usize) -> Fate {
     }
 }
 
+/// Returns whether the status of a test would count. That in `[ -s FILE ] && mail ops` may check the job's work, or
+/// fail in each good run.
+pub(super) fn counts_test(later: &[AndOr<'_>]) -> bool {
+    later.iter().enumerate().any(|(at, command)| {
+        let depends_on_test = is_conditional(command) && command.pipelines.len() > 1;
+        depends_on_test && matches!(fate_of_status(later, at), Fate::Counts)
+    })
+}
+
 /// Returns whether a command only prints, or is a ping with messages about it.
 fn is_message(command: &AndOr<'_>) -> bool {
     let pipelines = &command.pipelines;

@@ -19,7 +19,7 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
         CommandKind::Braces(list) | CommandKind::Subshell(list) => {
             name_of_work(&list[position_of_job(list).unwrap_or(0)])
         }
-        CommandKind::Simple => first_program(
+        CommandKind::Simple => likeliest_job(
             captured(command.tokens)
                 .as_deref()
                 .unwrap_or(command.tokens),
@@ -27,15 +27,16 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
         CommandKind::Compound(branches) => {
             let mut bodies = branches.iter().map(|branch| &branch.body);
             let in_body = bodies.find_map(|body| body.get(position_of_work(body)?));
-            // As in `if JOB; then curl URL; fi`. Of equal ones, `max_by_key` takes the last.
-            let steps = steps(command.tokens);
-            let likeliest = steps
-                .iter()
-                .rev()
-                .max_by_key(|it| (does_work(it), role_without_condition(it)));
-            in_body.map_or_else(|| name_of(likeliest), name_of_work)
+            in_body.map_or_else(|| likeliest_job(command.tokens), name_of_work)
         }
     }
+}
+
+/// Returns JOB for `sh -c 'cd DIR && JOB'` and for `if JOB; then curl URL; fi`.
+fn likeliest_job(tokens: &[ShellToken]) -> String {
+    let rank = |step: &&ShellStep| (does_work(step), role_without_condition(step));
+    // Of equal ones, `max_by_key` takes the last.
+    name_of(steps(tokens).iter().rev().max_by_key(rank))
 }
 
 pub(super) fn first_program(tokens: &[ShellToken]) -> String {

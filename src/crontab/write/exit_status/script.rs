@@ -89,11 +89,10 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     fn found(&mut self, cause: Cause) {
-        let is_ping = |cause: &Cause| matches!(cause, Cause::Ping { .. });
-        if !is_ping(&cause) {
+        if !cause.is_ping() {
             self.context.assumptions.has_no_check = true;
             // A hidden failure is mended first, or a ping in a hook would report it as a success.
-            self.context.cause.take_if(|earlier| is_ping(earlier));
+            self.context.cause.take_if(|earlier| earlier.is_ping());
         }
         self.context.cause.get_or_insert(cause);
     }
@@ -105,6 +104,22 @@ impl<'s, 'a> Script<'s, 'a> {
 
     fn give_up(&mut self, obstacle: Obstacle) {
         self.context.obstacle.get_or_insert(obstacle);
+    }
+
+    /// Gives up because only the user knows what a construct means. The remark then outlines a remedy for its
+    /// cause, so that takes the place of an earlier one, which the next check will find again.
+    fn leave_to_user(&mut self, cause: Cause) {
+        self.found(cause.clone());
+        let hides_failure = self.context.cause.as_ref().is_some_and(|it| !it.is_ping());
+        if cause.is_ping() && hides_failure {
+            // A request that does work keeps its remark for good, and the other one would never come.
+            self.give_up(Obstacle::TooIntricate);
+        } else if self.context.obstacle.is_none() {
+            // The outline for a `||` fits too, and has to come before that for the list around it.
+            (self.context.cause).take_if(|earlier| !matches!(earlier, Cause::Handled { .. }));
+            self.context.cause.get_or_insert(cause);
+            self.give_up(Obstacle::UnclearIntent);
+        }
     }
 
     /// Notes that the failure of these commands no longer counts.

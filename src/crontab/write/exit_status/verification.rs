@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::cause::Obstacle;
 use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
-use super::dry_run::{Effect, commands_despite_failure, effect_of_failure};
+use super::dry_run::{Effect, Rounds, commands_that_run, effect_of_failure};
 use super::main_program::innermost_pipelines;
 use super::names::main_program;
 use super::work::{does_work, is_own_program};
@@ -26,6 +26,13 @@ pub(super) struct Rewrite<'a, 't> {
     pub adds_pipefail: bool,
 }
 
+pub(super) struct Caveats<'a, 't> {
+    /// The programs whose failures it still hides.
+    pub hidden: Vec<&'a Pipeline<'t>>,
+    /// Whether a failure begins to skip commands, as that of `JOB | gzip && COMMAND` does with `pipefail`.
+    pub skips_commands: bool,
+}
+
 /// One program, as it stands in either script.
 struct Program<'a, 't> {
     old: &'a Pipeline<'t>,
@@ -33,8 +40,8 @@ struct Program<'a, 't> {
 }
 
 impl<'a, 't> Rewrite<'a, 't> {
-    /// Returns the programs whose failures the new script still hides, or why it must not be offered.
-    pub(super) fn verify(&self) -> Result<Vec<&'a Pipeline<'t>>, Obstacle> {
+    /// Returns what the user has to know about the new script, or why it must not be offered.
+    pub(super) fn verify(&self) -> Result<Caveats<'a, 't>, Obstacle> {
         // No change adds a program, and only pings at the end move to a hook. So the others form pairs.
         let pairs = programs_of(self.old).zip(programs_of(self.new));
         let mut programs = Vec::from_iter(pairs.map(|(old, new)| Program { old, new }));
@@ -43,14 +50,21 @@ impl<'a, 't> Rewrite<'a, 't> {
         }
         programs.retain(|it| !self.is_in_report(span_of(it.old.tokens).start));
         // The handler in `set -e; (JOB || logger failed); JOB2` is there so that JOB2 runs after a failure too.
-        if programs.iter().any(|it| self.failure_skips_more(it)) {
+        if programs
+            .iter()
+            .any(|it| self.skips_more(it, Some(Rounds::All), Rounds::All))
+        {
             return Err(Obstacle::TooIntricate);
         }
+        let skips_commands = programs.iter().any(|it| self.hidden_failure_skips_more(it));
         programs.retain(|it| steps(it.old.tokens).iter().any(does_work));
         let hidden = self.hidden_programs(&programs)?;
         match self.ping_that_counts() {
             Some(ping) => Err(Obstacle::PingWouldCount { ping }),
-            None => Ok(hidden),
+            None => Ok(Caveats {
+                hidden,
+                skips_commands,
+            }),
         }
     }
 
@@ -58,11 +72,21 @@ impl<'a, 't> Rewrite<'a, 't> {
         self.reports.iter().any(|report| report.contains(&offset))
     }
 
-    /// Returns whether the failure of a program newly keeps a command from running. That is right only for the
-    /// ping in `(JOB; date) && curl URL`.
-    fn failure_skips_more(&self, program: &Program<'_, '_>) -> bool {
-        let mut new = commands_despite_failure(self.new, program.new.tokens);
-        let mut old = commands_despite_failure(self.old, program.old.tokens);
+    /// Returns whether the failure of a program newly keeps a command from running, if a pipe, a loop or another
+    /// shell has hidden it so far.
+    fn hidden_failure_skips_more(&self, program: &Program<'_, '_>) -> bool {
+        let words =
+            |it: &Pipeline<'_>| Vec::from_iter(it.tokens.iter().map(|word| word.text.clone()));
+        let gets_pipefail = self.adds_pipefail && program.old.commands.len() > 1;
+        let has_failed = !gets_pipefail && words(program.old) == words(program.new);
+        self.skips_more(program, has_failed.then_some(Rounds::First), Rounds::First)
+    }
+
+    /// Returns whether the new script leaves out a command of the old one, if a program fails in these rounds of each.
+    /// The ping in `(JOB; date) && curl URL` is meant to be left out.
+    fn skips_more(&self, program: &Program<'_, '_>, old: Option<Rounds>, new: Rounds) -> bool {
+        let mut new = commands_that_run(self.new, program.new.tokens, Some(new));
+        let mut old = commands_that_run(self.old, program.old.tokens, old);
         old.retain(|(offset, _)| !self.is_in_report(*offset));
         old.iter().any(|(_, name)| {
             let counterpart = new.iter().position(|(_, other)| other == name);

@@ -66,7 +66,8 @@ impl Script<'_, '_> {
             return;
         };
         let by = first_program(first.tokens);
-        self.found(Cause::Ping { job, by });
+        let cause = Cause::Ping { job, by };
+        self.found(cause.clone());
         for ping in parts.pings {
             self.stop_counting(ping.tokens);
         }
@@ -74,7 +75,7 @@ impl Script<'_, '_> {
         let may_be_start =
             work.is_ping() && parts.pings.iter().filter(|it| it.is_ping()).count() > 1;
         if may_be_start || may_do_work(parts.pings) {
-            self.give_up(Obstacle::UnclearIntent);
+            self.leave_to_user(cause);
         }
         let span = span_of(first.tokens).start..span_of(last.tokens).end;
         if position == Position::EndOfJob
@@ -121,7 +122,8 @@ impl Script<'_, '_> {
             return;
         }
         let by = name_of_last_status(&handling);
-        self.found(Cause::Handled { job, by });
+        let cause = Cause::Handled { job, by };
+        self.found(cause.clone());
         if single_out_status(parts.handlers.iter().map(|it| it.tokens)) {
             self.give_up(Obstacle::SpecialStatus);
         }
@@ -134,7 +136,7 @@ impl Script<'_, '_> {
             self.give_up(Obstacle::TooIntricate);
         }
         if may_handle_check(parts) || handling.iter().any(is_exit) {
-            self.give_up(Obstacle::UnclearIntent);
+            self.leave_to_user(cause);
         }
         let opening = format!("{{ {}=$?; ", self.variable);
         self.edits.insert(span_of(first.tokens).start, opening);

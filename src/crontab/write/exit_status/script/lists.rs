@@ -3,7 +3,7 @@
 use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{keeps_failure_of_condition, reports_on_job};
 use super::super::dry_run::{Effect, Rounds, effect_of_failure, failure_counts};
-use super::super::later::{Fate, can_add_status, fate_of_status};
+use super::super::later::{Fate, can_add_status, counts_test, fate_of_status};
 use super::super::main_program::{main_pipeline, position_of_reported_job};
 use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::settled::{
@@ -88,7 +88,7 @@ impl Script<'_, '_> {
         } else {
             return;
         };
-        self.found(cause);
+        self.found(cause.clone());
         if single_out_status(later.iter().map(|it| it.tokens)) {
             self.give_up(Obstacle::SpecialStatus);
         }
@@ -100,9 +100,10 @@ impl Script<'_, '_> {
         if list[main..].iter().any(exits)
             || job.parts().is_guarded()
             || tests_before_program(later)
+            || counts_test(later)
             || !is_clearly_the_job(job, later)
         {
-            self.give_up(Obstacle::UnclearIntent);
+            self.leave_to_user(cause);
         }
         self.keep_status_until_end(job, later, position);
     }
@@ -120,11 +121,6 @@ impl Script<'_, '_> {
                 Fate::Ignored => {}
                 Fate::OnlyReports => self.stop_counting(command.tokens),
                 Fate::Counts => {
-                    // The test in `[ -s FILE ] && mail ops` may check the job's work, or fail in each good run.
-                    let depends_on_test = is_conditional(command) && command.pipelines.len() > 1;
-                    if depends_on_test {
-                        self.give_up(Obstacle::UnclearIntent);
-                    }
                     if !can_add_status(command, &later[at + 1..]) {
                         self.give_up(Obstacle::TooIntricate);
                     }

@@ -9,7 +9,7 @@ use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_fai
 use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
 use super::super::sourced::position_of_sourced_job;
-use super::super::verification::Rewrite;
+use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
@@ -65,8 +65,7 @@ impl<'s, 'a> Script<'s, 'a> {
             .next()
             .is_some_and(|it| it.contains([';', '|', '&']));
         if is_replaced_early && follows_own_command {
-            self.found(Cause::StatusInDoubleQuotes);
-            return self.give_up(Obstacle::UnclearIntent);
+            return self.leave_to_user(Cause::StatusInDoubleQuotes);
         }
         // Whoever reads these statuses knows of pipes, and any further command would reset them.
         let reads_pipestatus = text.to_lowercase().contains("pipestatus");
@@ -144,12 +143,11 @@ impl<'s, 'a> Script<'s, 'a> {
         if is_first && let Some(job) = job_with_hidden_failure(self.commands) {
             let is_lost_in_trap = is_lost_in_trap(self.commands, job.tokens);
             let job = main_program(&job.commands[0]);
-            self.found(if is_lost_in_trap {
+            self.leave_to_user(if is_lost_in_trap {
                 Cause::Trap { job }
             } else {
                 Cause::Hidden { job }
             });
-            self.give_up(Obstacle::UnclearIntent);
         }
     }
 
@@ -157,8 +155,7 @@ impl<'s, 'a> Script<'s, 'a> {
         if self.context.cause.is_none()
             && let Some(CountedPing { job, ping }) = counted_ping(self.commands, self.has_pipefail)
         {
-            self.found(Cause::Ping { job, by: ping });
-            self.give_up(Obstacle::UnclearIntent);
+            self.leave_to_user(Cause::Ping { job, by: ping });
         }
     }
 
@@ -181,10 +178,14 @@ impl<'s, 'a> Script<'s, 'a> {
             adds_pipefail: self.needs_pipefail,
         };
         match rewrite.verify() {
-            Ok(hidden) => {
+            Ok(Caveats {
+                hidden,
+                skips_commands,
+            }) => {
                 let names =
                     Vec::from_iter(hidden.iter().flat_map(|it| self.names_of_work(it.tokens)));
                 self.context.assumptions.stay_hidden.extend(names);
+                self.context.assumptions.skips_commands |= skips_commands;
             }
             Err(obstacle) => self.give_up(obstacle),
         }

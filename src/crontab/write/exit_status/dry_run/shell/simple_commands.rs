@@ -9,7 +9,7 @@ use super::super::values::expression_in;
 use super::{Flow, Leave, Shell};
 use crate::crontab::judge::roles::{is_test, sends_message};
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::steps::{ShellStep, shell_call, steps};
 
 impl Shell {
     /// As in `(( s == 0 ))` and `let n++`.
@@ -21,7 +21,11 @@ impl Shell {
 
     pub(super) fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
         let steps = steps(tokens);
-        let program = steps.first().map(|it| it.program().to_owned());
+        let program = match shell_call(tokens) {
+            // All shells have one name, because a new entry may choose another.
+            Some(_) => Some("sh".to_owned()),
+            None => steps.first().map(|it| it.program().to_owned()),
+        };
         (self.outcome.commands).extend(program.map(|it| (tokens[0].span.start, it)));
         if steps.iter().any(does_work) {
             let words = tokens.iter().map(|word| self.variables.value_of(word));
