@@ -19,6 +19,7 @@ use crate::schedule::Preference;
 
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
+const IGNORED_REQUEST: &str = "{ REQUEST || true; }";
 const COUNT_LATER_FAILURES: &str = "with || s=$? after each later command whose failure is to count too, but not after \
      [ … ] && COMMAND";
 
@@ -162,7 +163,7 @@ fn describe(wrong: &WrongStatus) -> String {
         ),
         Err(Obstacle::PingWouldCount { ping }) => format!(
             "a failure of {ping} must not fail the job, so keep the key, write each mere ping as \
-             {{ REQUEST || true; }}, and check again; if a request is a check or does work, \
+             {IGNORED_REQUEST}, and check again; if a request is a check or does work, \
              move the command into a script that exits with the status of the job"
         ),
         Err(Obstacle::TooIntricate)
@@ -205,6 +206,12 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
             "a failure of {programs} may still count as a success (if not, use a script)"
         ));
     }
+    if !wrong.assumptions.counted_requests.is_empty() {
+        let requests = wrong.assumptions.counted_requests.join(" or ");
+        conditions.push(format!(
+            "a failure of {requests} is to fail the job (if not, first write {IGNORED_REQUEST})"
+        ));
+    }
     let mut text = format!("if {}, ", conditions.join(", and "));
     if wrong.needs_on_success {
         text += "use a hook, which ends after 10 s; once every host has dblock 0.2.4 or newer, ";
@@ -219,10 +226,11 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
 fn remedy_in_outline(wrong: &WrongStatus) -> String {
     let (job, outline) = match &wrong.cause {
         Cause::Ping { .. } => {
-            return "a request that does any work has to stay where it is, and curl must have --fail there; \
-                    for each mere ping, keep the key, and ignore its status, with these braces: \
-                    { REQUEST || true; }"
-                .to_owned();
+            return format!(
+                "a check or a request that does any work has to stay where it is, and curl must have \
+                 --fail there; for each mere ping, keep the key, and ignore its status, with these \
+                 braces: {IGNORED_REQUEST}, where REQUEST includes any || that follows it"
+            );
         }
         // The braces keep what is added within a guard or a pipe before it.
         Cause::ListOfLoop { job } => {

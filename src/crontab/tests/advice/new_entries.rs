@@ -164,6 +164,11 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         sh -c 'JOB | gzip' && mv a b           => NO_CHECK, and SKIPS
         /opt/pre && JOB | gzip                 => NO_CHECK
         for d in a b; do JOB $d && rm $d; done => NO_CHECK
+        JOB >log && curl -fd @log u; date      => NO_CHECK, and a failure of curl COUNTS
+        JOB | curl -fd @- u | logger           => NO_CHECK, and a failure of curl COUNTS
+        JOB | { curl -fd @- u || true; } | logger => NO_CHECK
+        JOB | curl -fd @- u                    => NO_CHECK
+        curl -f https://a/x | /opt/import      => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";
     for (command, conditions) in cases(table) {
@@ -174,6 +179,10 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
                 "may still count as a success (if not, use a script)",
             )
             .replace("SKIPS", "no later command has to run after a failure")
+            .replace(
+                "COUNTS",
+                "is to fail the job (if not, first write { REQUEST || true; })",
+            )
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
         let advice = advice_for(&converted_entry(&command)).remove(0);

@@ -181,7 +181,10 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB; if [ $? = 0 ]; then curl u; else exit 1; fi => job counts as failed
         JOB; s=$?; [ $s = 0 ] || exit $s; curl u => status of curl too
         JOB || exit 1; wget -qO- u             => status of wget too
-        JOB || exit 1; curl u || curl v        => status of curl too
+        JOB || exit 1; curl u || curl v        => any || that follows it
+        rm a; rm b; rm c; rm d; JOB || exit; curl u => job counts as failed
+        docker start db && curl -f u/health && JOB =>
+        /opt/check || exit 0; rsync a b || exit; curl u => rsync counts as failed
         rsync a b || exit; curl u              => rsync counts as failed
         set -e; JOB; curl u                    => status of curl too
         set -e; JOB; curl u; echo done         => status of curl too
@@ -302,6 +305,7 @@ fn a_second_job_is_not_hidden_by_the_first_nor_by_the_advice_for_it() {
         docker stop a; tar cf b c; docker start a => whichever program is the job
         JOB; /opt/notify $?; echo done         => notify is only a ping or a message
         set -e; { /opt/b; JOB | ts; } >>log; date => status of ts, not of job
+        /opt/b || exit 1 && sh -c 'JOB | ts'   => status of ts, not of job
         JOB | ts & wait $!                     => status of ts, not of job
         /opt/b && { JOB; logger end; } & wait $! => 0 even if job fails
         JOB &>/dev/null; s=$?; /opt/clean; exit $s => write instead

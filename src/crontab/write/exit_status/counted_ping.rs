@@ -1,7 +1,7 @@
 //! Finds a ping whose failure fails a finished job, in whatever way the script says `JOB && curl URL`.
 
-use super::dry_run::{Effect, effect_of_failure, is_sent_in_good_run};
-use super::main_program::{innermost_pipelines, pipelines_with_work};
+use super::dry_run::{failure_fails_script, is_sent_in_good_run};
+use super::main_program::{innermost_pipelines, is_before_pipe, pipelines_with_work};
 use super::names::{first_program, main_program};
 use super::trap::Trap;
 use super::unclear::may_do_work;
@@ -24,8 +24,6 @@ struct Ping<'a, 't> {
     /// The position of its pipeline among all.
     at: usize,
     request: &'a Command<'t>,
-    /// Whether a pipe hides its status, unless the shell has `pipefail`.
-    is_before_pipe: bool,
 }
 
 /// Returns a ping that fails a finished job, as in `if JOB; then curl URL; else exit 1; fi`,
@@ -41,7 +39,9 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
     // With `curl URL || …`, the user has said what a failure of the request means.
     let is_handled = |at: usize| pipelines.get(at + 1).is_some_and(|it| it.runs_on_failure);
     let mut pings = pings_among(&pipelines);
-    pings.retain(|it| (has_pipefail || !it.is_before_pipe) && !is_handled(it.at));
+    pings.retain(|it| {
+        (has_pipefail || !is_before_pipe(it.request, &pipelines)) && !is_handled(it.at)
+    });
     let job = job_among(&pipelines[..pings.last()?.at], script)?;
 
     // In `curl URL || curl OTHER`, the second request stands in for the first.
@@ -53,7 +53,7 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
     let later = pings.iter().filter(|it| it.at > job);
     let ping = (later.take(PROGRAMS_MAX))
         .filter(follows_success)
-        .find(|it| counts(pipelines[it.at], script))?;
+        .find(|it| failure_fails_script(script, pipelines[it.at].tokens))?;
     Some(CountedPing {
         job: main_program(&pipelines[job].commands[0]),
         ping: first_program(ping.request.tokens),
@@ -71,26 +71,16 @@ pub(super) fn ping_that_pipefail_would_count(script: &[AndOr<'_>]) -> Option<Str
     if pipelines_with_work(script).iter().all(has_ping) {
         return None;
     }
-    pings.retain(|it| it.is_before_pipe);
+    pings.retain(|it| is_before_pipe(it.request, &pipelines));
     let mut first_ones = pings.iter().take(PROGRAMS_MAX);
-    let ping = first_ones.find(|it| counts(pipelines[it.at], script))?;
+    let ping = first_ones.find(|it| failure_fails_script(script, pipelines[it.at].tokens))?;
     Some(first_program(ping.request.tokens))
 }
 
 fn pings_among<'a, 't>(pipelines: &[&'a Pipeline<'t>]) -> Vec<Ping<'a, 't>> {
-    let writers = pipelines
-        .iter()
-        .flat_map(|it| it.commands.iter().rev().skip(1));
-    let writers = Vec::from_iter(writers.map(|command| span_of(command.tokens)));
     let pings = pipelines.iter().enumerate().filter_map(|(at, pipeline)| {
         let request = request_of_ping(pipeline)?;
-        let start = span_of(request.tokens).start;
-        let is_before_pipe = writers.iter().any(|writer| writer.contains(&start));
-        Some(Ping {
-            at,
-            request,
-            is_before_pipe,
-        })
+        Some(Ping { at, request })
     });
     Vec::from_iter(pings)
 }
@@ -109,19 +99,22 @@ fn request_of_ping<'a, 't>(pipeline: &'a Pipeline<'t>) -> Option<&'a Command<'t>
     is_ping.then_some(request)
 }
 
-fn counts(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
-    effect_of_failure(script, program.tokens) >= Effect::FailsAtOnce
-}
-
 /// Returns the position of the job among some pipelines of a script.
 fn job_among(pipelines: &[&Pipeline<'_>], script: &[AndOr<'_>]) -> Option<usize> {
     let position_of = |job: &&Pipeline<'_>| {
         (pipelines.iter()).position(|it| span_of(it.tokens) == span_of(job.tokens))
     };
-    let work = pipelines_with_work(script);
-    let mut jobs = Vec::from_iter(work.iter().take(PROGRAMS_MAX).filter_map(position_of));
-    // If the script succeeds without a program, that may be a check, and the request the job.
-    jobs.retain(|at| counts(pipelines[*at], script));
+    let is_likely_job = |it: &&Pipeline<'_>| it.role() == Role::Job || is_own_program(it);
+    let work = pipelines_with_work(script).into_iter();
+    let (likely, others): (Vec<_>, Vec<_>) = work.partition(is_likely_job);
+    // In `docker start db && curl URL/health && JOB`, the first program only prepares for the job.
+    let jobs = [likely, others].into_iter().find_map(|mut programs| {
+        programs.truncate(PROGRAMS_MAX);
+        // If the script succeeds without a program, that may be a check, and the request the job.
+        programs.retain(|it| failure_fails_script(script, it.tokens));
+        Some(programs).filter(|it| !it.is_empty())
+    })?;
+    let jobs = Vec::from_iter(jobs.iter().filter_map(position_of));
     let own = jobs.iter().find(|at| is_own_program(pipelines[**at]));
     own.or(jobs.last()).copied()
 }

@@ -72,6 +72,11 @@ pub(super) fn effect_of_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Eff
     effects.into_iter().max().unwrap_or(Effect::Meant)
 }
 
+/// Returns whether that effect is a failure of the whole script.
+pub(super) fn failure_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    effect_of_failure(script, job) >= Effect::FailsAtOnce
+}
+
 /// Returns whether a message, such as a ping, may be sent although the job has succeeded.
 pub(super) fn is_sent_in_good_run(
     script: &[AndOr<'_>],
@@ -280,10 +285,6 @@ mod tests {
         }
     }
 
-    fn fails_whole_script(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
-        effect_of_failure(script, job) >= Effect::FailsAtOnce
-    }
-
     #[test]
     fn a_dry_run_agrees_with_a_real_shell() {
         let mut beginnings = lines(BEGINNINGS).cycle();
@@ -305,7 +306,7 @@ mod tests {
             let with_trap = |commands| format!("e=0; trap '{handler}' EXIT; {commands}");
             scripts.extend(lines(COMMANDS_AFTER_TRAP).map(with_trap));
         }
-        assert_agreement(&scripts, fails_whole_script);
+        assert_agreement(&scripts, failure_fails_script);
     }
 
     #[test]
@@ -314,7 +315,7 @@ mod tests {
         for start in ["job & p=$!; other & q=$!", "other & p=$!; job & q=$!"] {
             scripts.extend(lines(WAYS_TO_WAIT).map(|wait| format!("{start}; {wait}")));
         }
-        assert_agreement(&scripts, fails_whole_script);
+        assert_agreement(&scripts, failure_fails_script);
     }
 
     #[test]
@@ -326,6 +327,6 @@ mod tests {
                 scripts.push(format!("set -eu; {command}; other"));
             }
         }
-        assert_agreement(&scripts, fails_whole_script);
+        assert_agreement(&scripts, failure_fails_script);
     }
 }

@@ -1,6 +1,6 @@
 //! Finds a hidden failure that no construct of a script explains, such as in `rc=0; JOB; exit $rc`.
 
-use super::dry_run::{Effect, effect_of_failure};
+use super::dry_run::{Effect, effect_of_failure, failure_fails_script};
 use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::settled::ignores_failure_at;
 use super::work::is_own_program;
@@ -47,8 +47,7 @@ pub(super) fn pipe_with_hidden_failure<'a, 't>(
         earlier.any(|command| command.role() == Role::Job) && !pipe.has_test()
     };
     let pipes = innermost_pipelines(script).into_iter().filter(hides_job);
-    (pipes.take(PROGRAMS_MAX))
-        .find(|it| effect_of_failure(script, it.tokens) >= Effect::FailsAtOnce)
+    (pipes.take(PROGRAMS_MAX)).find(|it| failure_fails_script(script, it.tokens))
 }
 
 /// As in `JOB; s=$?`.

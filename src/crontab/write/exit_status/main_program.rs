@@ -4,7 +4,7 @@ use super::work::does_work;
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
 use crate::crontab::read::shell::TokenKind;
 use crate::crontab::read::steps::steps;
-use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline};
+use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 pub(super) fn is_work(command: &AndOr<'_>) -> bool {
     command.role() > Role::Ping && !steps(command.tokens).iter().all(reports)
@@ -72,6 +72,15 @@ pub(super) fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipe
         found.extend((!is_only_group).then_some(pipeline));
     }
     found
+}
+
+/// Returns whether one of these pipelines hides the status of a command, unless the shell has `pipefail`.
+pub(super) fn is_before_pipe(command: &Command<'_>, pipelines: &[&Pipeline<'_>]) -> bool {
+    let start = span_of(command.tokens).start;
+    let mut writers = pipelines
+        .iter()
+        .flat_map(|it| it.commands.iter().rev().skip(1));
+    writers.any(|writer| span_of(writer.tokens).contains(&start))
 }
 
 /// Returns whether a command reads the status of the one before it, and not of a part of its own.

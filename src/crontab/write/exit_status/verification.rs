@@ -5,13 +5,13 @@ use std::ops::Range;
 
 use super::cause::Obstacle;
 use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
-use super::dry_run::{Effect, Rounds, commands_that_run, effect_of_failure};
-use super::main_program::innermost_pipelines;
+use super::dry_run::{Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script};
+use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
 use super::work::{does_work, is_own_program};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::steps::steps;
-use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
+use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.
 const PROGRAMS_MAX: usize = 16;
@@ -21,7 +21,7 @@ pub(super) struct Rewrite<'a, 't> {
     pub old: &'a [AndOr<'t>],
     pub new: &'a [AndOr<'t>],
     /// Where the commands stand in the old script that the warning takes for mere reports.
-    pub reports: &'a [Range<usize>],
+    pub reports: Vec<Range<usize>>,
     pub had_pipefail: bool,
     pub adds_pipefail: bool,
 }
@@ -31,6 +31,8 @@ pub(super) struct Caveats<'a, 't> {
     pub hidden: Vec<&'a Pipeline<'t>>,
     /// Whether a failure begins to skip commands, as that of `JOB | gzip && COMMAND` does with `pipefail`.
     pub skips_commands: bool,
+    /// The requests that send or save a file, and whose failures begin to count. Each may still be a mere report.
+    pub counted_requests: Vec<&'a Command<'t>>,
 }
 
 /// One program, as it stands in either script.
@@ -57,6 +59,7 @@ impl<'a, 't> Rewrite<'a, 't> {
             return Err(Obstacle::TooIntricate);
         }
         let skips_commands = programs.iter().any(|it| self.hidden_failure_skips_more(it));
+        let counted_requests = self.requests_that_begin_to_count(&programs);
         programs.retain(|it| steps(it.old.tokens).iter().any(does_work));
         let hidden = self.hidden_programs(&programs)?;
         match self.ping_that_counts() {
@@ -64,6 +67,7 @@ impl<'a, 't> Rewrite<'a, 't> {
             None => Ok(Caveats {
                 hidden,
                 skips_commands,
+                counted_requests,
             }),
         }
     }
@@ -119,6 +123,25 @@ impl<'a, 't> Rewrite<'a, 't> {
         Ok(hidden)
     }
 
+    fn requests_that_begin_to_count(&self, programs: &[Program<'a, 't>]) -> Vec<&'a Command<'t>> {
+        let pipelines = innermost_pipelines(self.old);
+        let begins_to_count = |program: &Program<'_, '_>, request: &Command<'_>| {
+            let is_piped = !self.had_pipefail && is_before_pipe(request, &pipelines);
+            let has_counted = !is_piped && failure_fails_script(self.old, program.old.tokens);
+            !has_counted
+                && (self.adds_pipefail || !is_piped)
+                && failure_fails_script(self.new, program.new.tokens)
+        };
+        let mut commands = Vec::new();
+        for program in programs {
+            commands.extend(program.old.commands.iter().map(|it| (program, it)));
+        }
+        // The first command is the job, or keeps it from starting.
+        let later = commands.into_iter().skip(1);
+        let requests = later.filter(|(program, it)| is_request(it) && begins_to_count(program, it));
+        Vec::from_iter(requests.map(|(_, request)| request))
+    }
+
     fn ping_that_counts(&self) -> Option<String> {
         let after_job = counted_ping(self.new, self.had_pipefail || self.adds_pipefail);
         let in_pipe = || ping_that_pipefail_would_count(self.new).filter(|_| self.adds_pipefail);
@@ -129,4 +152,9 @@ impl<'a, 't> Rewrite<'a, 't> {
 fn programs_of<'a, 't>(script: &'a [AndOr<'t>]) -> impl Iterator<Item = &'a Pipeline<'t>> {
     let is_program = |it: &&Pipeline<'_>| it.role() > Role::Incidental || is_own_program(it);
     innermost_pipelines(script).into_iter().filter(is_program)
+}
+
+fn is_request(command: &Command<'_>) -> bool {
+    matches!(command.kind, CommandKind::Simple)
+        && matches!(&steps(command.tokens)[..], [only] if only.is_one_of("curl wget"))
 }

@@ -23,6 +23,10 @@ impl Script<'_, '_> {
         self.ping_before_job(parts.work);
         let job = name_of_work(and_or);
         self.handlers(&parts, job.clone(), position);
+        // As in `JOB || exit && JOB2`.
+        for more in parts.handlers.iter().filter(|it| !it.runs_on_failure) {
+            self.without_entry(|script| script.pipeline(more, Position::Within));
+        }
         self.pings(&parts, job, before, position);
     }
 

@@ -173,22 +173,30 @@ impl<'s, 'a> Script<'s, 'a> {
         let rewrite = Rewrite {
             old: self.commands,
             new: &new,
-            reports: &self.reports,
+            reports: self.reports.clone(),
             had_pipefail: self.has_pipefail,
             adds_pipefail: self.needs_pipefail,
         };
         match rewrite.verify() {
-            Ok(Caveats {
-                hidden,
-                skips_commands,
-            }) => {
-                let names =
-                    Vec::from_iter(hidden.iter().flat_map(|it| self.names_of_work(it.tokens)));
-                self.context.assumptions.stay_hidden.extend(names);
-                self.context.assumptions.skips_commands |= skips_commands;
-            }
+            Ok(caveats) => self.assume(&caveats),
             Err(obstacle) => self.give_up(obstacle),
         }
+    }
+
+    /// Has the warning state these caveats as its conditions.
+    fn assume(&mut self, caveats: &Caveats<'_, '_>) {
+        let hidden = Vec::from_iter(
+            caveats
+                .hidden
+                .iter()
+                .flat_map(|it| self.names_of_work(it.tokens)),
+        );
+        let requests = caveats.counted_requests.iter();
+        let requests = Vec::from_iter(requests.flat_map(|it| self.names_of_work(it.tokens)));
+        let assumptions = &mut self.context.assumptions;
+        assumptions.stay_hidden.extend(hidden);
+        assumptions.counted_requests.extend(requests);
+        assumptions.skips_commands |= caveats.skips_commands;
     }
 
     /// Turns each `&>FILE` into `>FILE 2>&1`.
