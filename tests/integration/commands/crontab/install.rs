@@ -468,8 +468,8 @@ fn refused_crontab_is_not_declared() {
 
 #[test]
 fn crontab_is_whole_although_dblock_is_killed_while_it_is_installed() {
-    // More than a pipe holds.
-    let comments = "# some words\n".repeat(20_000);
+    // Twice what a pipe holds. Each line takes its time in a debug build, so these are few and long.
+    let comments = format!("#{}\n", " some words".repeat(12)).repeat(1_000);
     let host = Host::new(&format!("{comments}{REPORT}"));
     let killing = CRONTAB.replace("cat >new", "kill -KILL $PPID; cat >new");
     host.write("crontab", &killing, 0o755);
