@@ -20,6 +20,10 @@ use crate::schedule::Preference;
 const SCRIPT_FOR_LOOP: &str =
     "keep the key, and move the command into a script that fails if any round has failed";
 const IGNORED_REQUEST: &str = "{ REQUEST || true; }";
+/// Braces around such a request alone would keep the other command from ever running. And only the user knows
+/// whether a `||` is there for the request or for the job.
+const HAS_FALLBACK: &str = "something runs only after a ping has failed, as a second try does";
+const SCRIPT: &str = "move the command into a script that exits with the status of the job";
 const COUNT_LATER_FAILURES: &str = "with || s=$? after each later command whose failure is to count too, but not after \
      [ … ] && COMMAND";
 
@@ -162,19 +166,16 @@ fn describe(wrong: &WrongStatus) -> String {
              failed; {job} may be one of them"
         ),
         Err(Obstacle::PingWouldCount { ping }) => format!(
-            "a failure of {ping} must not fail the job, so keep the key, write each mere ping as \
-             {IGNORED_REQUEST}, and check again; if a request is a check or does work, \
-             move the command into a script that exits with the status of the job"
+            "a failure of {ping} must not fail the job, so keep the key; if a request is a check or \
+             does work, or if {HAS_FALLBACK}, {SCRIPT}; otherwise write each mere ping as \
+             {IGNORED_REQUEST}, and check again"
         ),
         Err(Obstacle::TooIntricate)
             if matches!(wrong.cause, Cause::Loop { .. } | Cause::LostVariable { .. }) =>
         {
             SCRIPT_FOR_LOOP.to_owned()
         }
-        Err(Obstacle::TooIntricate) => {
-            "keep the key, and move the command into a script that exits with the status of the job"
-                .to_owned()
-        }
+        Err(Obstacle::TooIntricate) => format!("keep the key, and {SCRIPT}"),
     };
     format!("{finding}; {remedy}")
 }
@@ -209,7 +210,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     if !wrong.assumptions.counted_requests.is_empty() {
         let requests = wrong.assumptions.counted_requests.join(" or ");
         conditions.push(format!(
-            "a failure of {requests} is to fail the job (if not, first write {IGNORED_REQUEST})"
+            "a failure of {requests} is to fail the job (if not, use a script)"
         ));
     }
     let mut text = format!("if {}, ", conditions.join(", and "));
@@ -228,8 +229,8 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
         Cause::Ping { .. } => {
             return format!(
                 "a check or a request that does any work has to stay where it is, and curl must have \
-                 --fail there; for each mere ping, keep the key, and ignore its status, with these \
-                 braces: {IGNORED_REQUEST}, where REQUEST includes any || that follows it"
+                 --fail there; keep the key, and if {HAS_FALLBACK}, {SCRIPT}; otherwise ignore the \
+                 status of each mere ping, with these braces: {IGNORED_REQUEST}"
             );
         }
         // The braces keep what is added within a guard or a pipe before it.

@@ -179,10 +179,7 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
                 "may still count as a success (if not, use a script)",
             )
             .replace("SKIPS", "no later command has to run after a failure")
-            .replace(
-                "COUNTS",
-                "is to fail the job (if not, first write { REQUEST || true; })",
-            )
+            .replace("COUNTS", "is to fail the job (if not, use a script)")
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
         let advice = advice_for(&converted_entry(&command)).remove(0);

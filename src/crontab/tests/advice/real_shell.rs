@@ -14,15 +14,17 @@ const PLACES: &str = "
     ( @ || logger failed )
     @ || exit 1
     @ && curl u
+    @ && { curl u || { date; curl u; }; }
     @ & wait $!
     { @; date; } | logger
-    for d in a b; do @; done";
+    for d in a b; do @ $d; done";
 
-/// The stand-ins for the programs print their names, and fail if `$failing` names them.
+/// The stand-ins for the programs print their names, and fail if `$failing` names them. In the last
+/// round of a loop they succeed, because any loop has the status of that one.
 const STAND_INS: &str = r#"
     exec 3>&1
-    stand_in() { printf '%s ' "$1" >&3; [ "$1" != "$failing" ]; }
-    for name in first second curl date logger; do eval "$name() { stand_in $name; }"; done"#;
+    stand_in() { printf '%s ' "$1" >&3; [ "$1" != "$failing" ] || [ "$2" = b ]; }
+    for name in first second curl date logger; do eval "$name() { stand_in $name \$1; }"; done"#;
 
 /// What a script has done: the programs that it has called, and whether it has succeeded.
 struct Run {

@@ -110,17 +110,17 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
     let table = r#"
         JOB && curl https://a                  => every host has dblock 0.2.4
         JOB && curl https://a/x.php || echo no => if job fails, dblock sees
-        /opt/check && curl https://a/cron.php  => for each mere ping
+        /opt/check && curl https://a/cron.php  => of each mere ping
         logger start; curl https://a/cron.php  => is the job, keep
         curl https://a/health || JOB           => is the job, keep
         date; curl -f https://a/cron.php       =>
         date >>log && curl -f https://a/x.php  =>
         php artisan schedule:run && curl u     => every host has dblock 0.2.4
         JOB && curl https://a | logger         =>
-        JOB && curl -F "r=$(report)" https://a => for each mere ping
-        JOB && curl -d "`/opt/sum`" https://a  => for each mere ping
+        JOB && curl -F "r=$(report)" https://a => of each mere ping
+        JOB && curl -d "`/opt/sum`" https://a  => of each mere ping
         JOB && curl -d "at $(date)" https://a  => if curl is only a ping
-        JOB && curl -d "$(date) $(sum f)" u    => for each mere ping
+        JOB && curl -d "$(date) $(sum f)" u    => of each mere ping
         JOB && wget -q https://a/data.csv      =>
         JOB && curl https://a >>data.csv       =>
         JOB && curl -d "$(cat out)" https://a  =>
@@ -167,7 +167,7 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         curl -T dump sftp://a/                 =>
         curl https://a/cron.php || true        =>
         curl https://a/start; JOB              =>
-        JOB && curl https://a/half && /opt/other => for each mere ping
+        JOB && curl https://a/half && /opt/other => of each mere ping
         wget -qO- https://a/cron.php           =>
         JOB && wget --post-file=/d https://a   =>"#;
     assert_remarks(table);
@@ -181,7 +181,18 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB; if [ $? = 0 ]; then curl u; else exit 1; fi => job counts as failed
         JOB; s=$?; [ $s = 0 ] || exit $s; curl u => status of curl too
         JOB || exit 1; wget -qO- u             => status of wget too
-        JOB || exit 1; curl u || curl v        => any || that follows it
+        JOB || exit 1; curl u || curl v        => as a second try does, move the command into a script
+        JOB && { curl u || { sleep 5; curl u; }; } => job counts as failed
+        JOB && (curl u || curl v || curl w)    => job counts as failed
+        set -e; JOB; curl u || (date; curl v); date => job counts as failed
+        set -e; trap 'curl u || curl v' 0; JOB => job counts as failed
+        { JOB || exit; curl u; } || exit 1     => job counts as failed
+        JOB && echo ok | curl -d @- u || exit 1 => job counts as failed
+        JOB && { curl u || { sleep 5; curl u; } || true; } =>
+        JOB && { curl u || { curl v; date; }; } =>
+        JOB || exit; curl u || exit 1          =>
+        JOB || exit; curl u || curl v || exit 1 =>
+        JOB || exit; curl u || { curl v; exit 1; } =>
         rm a; rm b; rm c; rm d; JOB || exit; curl u => job counts as failed
         docker start db && curl -f u/health && JOB =>
         /opt/check || exit 0; rsync a b || exit; curl u => rsync counts as failed
@@ -366,7 +377,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         /opt/check; [ $? = 1 ] && JOB; date    => is the job, keep
         JOB; [ $? = 0 ] && curl https://a      => status of curl too
         /opt/check; if [ $? = 1 ]; then a; fi  => is the job, keep
-        JOB; [ $? = 0 ] && curl https://a/x.php => for each mere ping
+        JOB; [ $? = 0 ] && curl https://a/x.php => of each mere ping
         JOB >o; [ -s o ] && mail ops <o        => is the job, keep
         rsync a b || [ $? -eq 24 ]             =>
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'

@@ -1,17 +1,20 @@
 //! Finds a ping whose failure fails a finished job, in whatever way the script says `JOB && curl URL`.
 
-use super::dry_run::{failure_fails_script, is_sent_in_good_run};
-use super::main_program::{innermost_pipelines, is_before_pipe, pipelines_with_work};
+use super::dry_run::{Rounds, commands_that_run, failure_fails_script};
+use super::main_program::{
+    and_ors_at_any_depth, innermost_pipelines, is_before_pipe, pipelines_with_work,
+};
 use super::names::{first_program, main_program};
 use super::trap::Trap;
 use super::unclear::may_do_work;
-use super::work::is_own_program;
+use super::work::{is_likely_job, is_own_program, is_program};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
-const PROGRAMS_MAX: usize = 4;
+const JOBS_MAX: usize = 4;
+const PINGS_MAX: usize = 8;
 
 /// The names of the two programs.
 pub(super) struct CountedPing {
@@ -26,6 +29,12 @@ struct Ping<'a, 't> {
     request: &'a Command<'t>,
 }
 
+impl Ping<'_, '_> {
+    fn start(&self) -> usize {
+        span_of(self.request.tokens).start
+    }
+}
+
 /// Returns a ping that fails a finished job, as in `if JOB; then curl URL; else exit 1; fi`,
 /// `JOB || exit; curl URL` and `set -e; trap 'curl URL/$?' EXIT; JOB`.
 pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<CountedPing> {
@@ -36,27 +45,48 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
     let handlers = Vec::from_iter(traps.iter().map(|trap| trap.commands(true)));
     pipelines.extend(handlers.iter().flat_map(|it| innermost_pipelines(it)));
 
+    let lists = handlers.iter().map(Vec::as_slice).chain([script]);
+    let and_ors = Vec::from_iter(lists.flat_map(and_ors_at_any_depth));
     // With `curl URL || …`, the user has said what a failure of the request means.
-    let is_handled = |at: usize| pipelines.get(at + 1).is_some_and(|it| it.runs_on_failure);
+    let is_handled =
+        |ping: &Ping<'_, '_>| (and_ors.iter()).any(|it| handles_ping_alone(it, ping, &pipelines));
     let mut pings = pings_among(&pipelines);
-    pings.retain(|it| {
-        (has_pipefail || !is_before_pipe(it.request, &pipelines)) && !is_handled(it.at)
-    });
-    let job = job_among(&pipelines[..pings.last()?.at], script)?;
+    pings.retain(|it| has_pipefail || !is_before_pipe(it.request, &pipelines));
+    let last = pings.iter().rfind(|it| !is_handled(it))?;
+    let job = job_among(&pipelines[..last.at], script)?;
 
-    // In `curl URL || curl OTHER`, the second request stands in for the first.
-    let follows_success = |&&Ping { at, .. }: &&Ping<'_, '_>| {
-        let is_second_try = pipelines[at].runs_on_failure && pipelines[at - 1].is_ping();
-        let first_try = pipelines[at - usize::from(is_second_try)];
-        is_sent_in_good_run(script, pipelines[job].tokens, first_try.commands[0].tokens)
-    };
-    let later = pings.iter().filter(|it| it.at > job);
-    let ping = (later.take(PROGRAMS_MAX))
-        .filter(follows_success)
-        .find(|it| failure_fails_script(script, pipelines[it.at].tokens))?;
-    Some(CountedPing {
-        job: main_program(&pipelines[job].commands[0]),
-        ping: first_program(ping.request.tokens),
+    let mut after_success = commands_that_run(script, pipelines[job].tokens, None);
+    for ping in pings.iter().filter(|it| it.at > job).take(PINGS_MAX) {
+        if !after_success
+            .iter()
+            .any(|(start, _)| *start == ping.start())
+        {
+            continue;
+        }
+        let tokens = pipelines[ping.at].tokens;
+        if !failure_fails_script(script, tokens) {
+            // The second try in `curl URL || { sleep 5; curl URL; }` follows a success too, and may fail as well.
+            after_success.extend(commands_that_run(script, tokens, Some(Rounds::All)));
+        } else if !is_handled(ping) {
+            return Some(CountedPing {
+                job: main_program(&pipelines[job].commands[0]),
+                ping: first_program(ping.request.tokens),
+            });
+        }
+    }
+    None
+}
+
+/// Returns whether a command has a `||` after a ping, and no work before that. In `JOB && curl URL || exit 1`,
+/// the `||` is there for the job.
+fn handles_ping_alone(command: &AndOr<'_>, ping: &Ping<'_, '_>, all: &[&Pipeline<'_>]) -> bool {
+    let follows_ping = |it: &&Pipeline<'_>| span_of(it.tokens).start > ping.start();
+    let mut later = command.pipelines.iter().filter(follows_ping);
+    later.find(|it| it.runs_on_failure).is_some_and(|handler| {
+        let before = span_of(command.tokens).start..span_of(handler.tokens).start;
+        let mut tried = (all.iter()).filter(|it| before.contains(&span_of(it.tokens).start));
+        before.contains(&ping.start())
+            && tried.all(|it| !is_program(it) || request_of_ping(it).is_some())
     })
 }
 
@@ -64,15 +94,14 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
 pub(super) fn ping_that_pipefail_would_count(script: &[AndOr<'_>]) -> Option<String> {
     let pipelines = innermost_pipelines(script);
     let mut pings = pings_among(&pipelines);
-    let has_ping = |work: &&Pipeline<'_>| {
-        (pings.iter()).any(|it| span_of(work.tokens).contains(&span_of(it.request.tokens).start))
-    };
+    let has_ping =
+        |work: &&Pipeline<'_>| (pings.iter()).any(|it| span_of(work.tokens).contains(&it.start()));
     // Without other work, the request is the job.
     if pipelines_with_work(script).iter().all(has_ping) {
         return None;
     }
     pings.retain(|it| is_before_pipe(it.request, &pipelines));
-    let mut first_ones = pings.iter().take(PROGRAMS_MAX);
+    let mut first_ones = pings.iter().take(PINGS_MAX);
     let ping = first_ones.find(|it| failure_fails_script(script, pipelines[it.at].tokens))?;
     Some(first_program(ping.request.tokens))
 }
@@ -104,12 +133,11 @@ fn job_among(pipelines: &[&Pipeline<'_>], script: &[AndOr<'_>]) -> Option<usize>
     let position_of = |job: &&Pipeline<'_>| {
         (pipelines.iter()).position(|it| span_of(it.tokens) == span_of(job.tokens))
     };
-    let is_likely_job = |it: &&Pipeline<'_>| it.role() == Role::Job || is_own_program(it);
     let work = pipelines_with_work(script).into_iter();
-    let (likely, others): (Vec<_>, Vec<_>) = work.partition(is_likely_job);
+    let (likely, others): (Vec<_>, Vec<_>) = work.partition(|it| is_likely_job(it));
     // In `docker start db && curl URL/health && JOB`, the first program only prepares for the job.
     let jobs = [likely, others].into_iter().find_map(|mut programs| {
-        programs.truncate(PROGRAMS_MAX);
+        programs.truncate(JOBS_MAX);
         // If the script succeeds without a program, that may be a check, and the request the job.
         programs.retain(|it| failure_fails_script(script, it.tokens));
         Some(programs).filter(|it| !it.is_empty())

@@ -77,18 +77,6 @@ pub(super) fn failure_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> 
     effect_of_failure(script, job) >= Effect::FailsAtOnce
 }
 
-/// Returns whether a message, such as a ping, may be sent although the job has succeeded.
-pub(super) fn is_sent_in_good_run(
-    script: &[AndOr<'_>],
-    job: &[ShellToken],
-    message: &[ShellToken],
-) -> bool {
-    let mut runs = good_runs(End::Script, job)
-        .into_iter()
-        .map(|it| play(script, it));
-    runs.any(|run| (run.commands.iter()).any(|(start, _)| *start == message[0].span.start))
-}
-
 /// Returns the offsets and the programs of the other commands that run if the pipeline at the beginning of `job` fails
 /// in these rounds.
 pub(super) fn commands_that_run(

@@ -55,23 +55,36 @@ pub(super) fn pipelines_with_work<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipe
 pub(super) fn innermost_pipelines<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
     let mut found = Vec::new();
     for pipeline in list.iter().flat_map(|it| &it.pipelines) {
-        for command in &pipeline.commands {
-            match &command.kind {
-                CommandKind::Simple => {}
-                CommandKind::Braces(list) | CommandKind::Subshell(list) => {
-                    found.extend(innermost_pipelines(list));
-                }
-                CommandKind::Compound(branches) => {
-                    let lists = branches.iter().flat_map(|it| [&it.condition, &it.body]);
-                    found.extend(lists.flat_map(|list| innermost_pipelines(list)));
-                }
-            }
-        }
+        found.extend(lists_within(pipeline).flat_map(innermost_pipelines));
         let is_only_group =
             matches!(&pipeline.commands[..], [only] if !matches!(only.kind, CommandKind::Simple));
         found.extend((!is_only_group).then_some(pipeline));
     }
     found
+}
+
+/// Returns the commands of a list, and those of the groups, branches and loops within it.
+pub(super) fn and_ors_at_any_depth<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a AndOr<'t>> {
+    let pipelines = list.iter().flat_map(|it| &it.pipelines);
+    let inner = pipelines
+        .flat_map(lists_within)
+        .flat_map(and_ors_at_any_depth);
+    Vec::from_iter(list.iter().chain(inner))
+}
+
+fn lists_within<'a, 't>(pipeline: &'a Pipeline<'t>) -> impl Iterator<Item = &'a [AndOr<'t>]> {
+    pipeline
+        .commands
+        .iter()
+        .flat_map(|command| match &command.kind {
+            CommandKind::Simple => Vec::new(),
+            CommandKind::Braces(list) | CommandKind::Subshell(list) => vec![&list[..]],
+            CommandKind::Compound(branches) => Vec::from_iter(
+                branches
+                    .iter()
+                    .flat_map(|it| [&it.condition[..], &it.body[..]]),
+            ),
+        })
 }
 
 /// Returns whether one of these pipelines hides the status of a command, unless the shell has `pipefail`.

@@ -8,8 +8,7 @@ use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
 use super::dry_run::{Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script};
 use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
-use super::work::{does_work, is_own_program};
-use crate::crontab::judge::roles::Role;
+use super::work::{does_work, is_likely_job, is_program};
 use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
@@ -113,9 +112,9 @@ impl<'a, 't> Rewrite<'a, 't> {
                 continue;
             }
             hidden.push(program.old);
-            let is_job = program.old.role() == Role::Job || is_own_program(program.old);
+            let hides_job = is_likely_job(program.old) && effect == Effect::Hidden;
             // If no failure counts at all, the changes have achieved nothing.
-            if (is_job && effect == Effect::Hidden) || hidden.len() == programs.len() {
+            if hides_job || hidden.len() == programs.len() {
                 let job = main_program(&program.old.commands[0]);
                 return Err(Obstacle::StillHidden { job });
             }
@@ -150,8 +149,9 @@ impl<'a, 't> Rewrite<'a, 't> {
 }
 
 fn programs_of<'a, 't>(script: &'a [AndOr<'t>]) -> impl Iterator<Item = &'a Pipeline<'t>> {
-    let is_program = |it: &&Pipeline<'_>| it.role() > Role::Incidental || is_own_program(it);
-    innermost_pipelines(script).into_iter().filter(is_program)
+    innermost_pipelines(script)
+        .into_iter()
+        .filter(|it| is_program(it))
 }
 
 fn is_request(command: &Command<'_>) -> bool {
