@@ -23,6 +23,10 @@ const WEBHOOKS: [&str; 9] = [
 /// The same for the pings of further monitoring services, some of which run under any host name.
 const LIKELY_PINGS: [&str; 4] = ["/api/push/", "/heartbeat/", "cronitor.link/", "nosnch.in/"];
 
+/// Healthchecks has this path under any host name, before a key of at least this length. A shorter word is a name.
+const PING_PATH: &str = "/ping/";
+const PING_KEY_LENGTH: usize = 22;
+
 /// How a text is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syntax {
@@ -45,6 +49,11 @@ pub(super) fn secrets_in_script(
     is_searched: impl Fn(usize) -> bool,
 ) -> Secrets {
     Reader::new(script, Syntax::Script, rules).secrets(is_searched)
+}
+
+fn begins_with_ping_key(text: &str) -> bool {
+    let is_of_key = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    (text.get(..PING_KEY_LENGTH)).is_some_and(|key| key.chars().all(is_of_key))
 }
 
 struct Reader<'a> {
@@ -84,11 +93,14 @@ impl<'a> Reader<'a> {
         }
         if self.text.contains('/') {
             let is_wary = self.rules == Rules::Wary;
-            let likely = LIKELY_PINGS.iter().filter(|_| is_wary);
+            let likely = LIKELY_PINGS.iter().chain([&PING_PATH]).filter(|_| is_wary);
             for marker in WEBHOOKS.iter().chain(likely) {
                 for (at, _) in self.text.match_indices(marker) {
-                    if is_searched(at) {
-                        secrets.push(self.value_at(at + marker.len()).0);
+                    let start = at + marker.len();
+                    let is_name =
+                        *marker == PING_PATH && !begins_with_ping_key(&self.text[start..]);
+                    if is_searched(at) && !is_name {
+                        secrets.push(self.value_at(start).0);
                     }
                 }
             }
