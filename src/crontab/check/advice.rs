@@ -201,6 +201,12 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
             others.join(", ")
         )),
     }
+    if wrong.assumptions.drops_fallback {
+        conditions.push(
+            "a failed ping needs no second try or other reaction (otherwise use a script)"
+                .to_owned(),
+        );
+    }
     if !wrong.assumptions.stay_hidden.is_empty() {
         let programs = wrong.assumptions.stay_hidden.join(" or ");
         conditions.push(format!(
@@ -215,7 +221,8 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     }
     let mut text = format!("if {}, ", conditions.join(", and "));
     if wrong.needs_on_success {
-        text += "use a hook, which ends after 10 s; once every host has dblock 0.2.4 or newer, ";
+        text += "use a hook, which ends after 10 s, even during a retry; once every host has \
+                 dblock 0.2.4 or newer, ";
     }
     if entry.contains("***") {
         text += "with each *** replaced by all that it hides, quotes too, ";
@@ -230,7 +237,8 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             return format!(
                 "a check or a request that does any work has to stay where it is, and curl must have \
                  --fail there; keep the key, and if {HAS_FALLBACK}, {SCRIPT}; otherwise ignore the \
-                 status of each mere ping, with these braces: {IGNORED_REQUEST}"
+                 status of each mere ping, even one before the job, with these braces: \
+                 {IGNORED_REQUEST}"
             );
         }
         // The braces keep what is added within a guard or a pipe before it.
@@ -277,7 +285,8 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
         Cause::Handled { job, .. } => (
             job,
             "JOB || { s=$?; …; exit $s; }, or use a script if a later command has to run after a \
-             failure too; a check goes before that, as CHECK || exit 0",
+             failure too, or if a request before the || only reports; a check goes before the job, \
+             as CHECK || exit 0",
         ),
         Cause::Hidden { job } => (
             job,

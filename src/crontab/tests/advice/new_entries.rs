@@ -149,7 +149,7 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB; echo $? && rsync a b && curl u    => NO_CHECK, and rsync and curl are PINGS
         JOB | ts && curl u/run                 => NO_CHECK, and curl is PING
         JOB; [ $? = 1 ] && curl u/run          => NO_CHECK, and curl is PING
-        JOB && curl u/a || curl u/b            => NO_CHECK, and the first curl is PING
+        JOB && curl u/a || curl u/b            => NO_CHECK, and the first curl is PING, and NO_FALLBACK
         JOB || curl u/restart                  => NO_CHECK
         flock -n /l JOB || echo busy           => NO_CHECK
         /opt/check && JOB; echo done           => NO_CHECK
@@ -168,6 +168,10 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB | curl -fd @- u | logger           => NO_CHECK, and a failure of curl COUNTS
         JOB | { curl -fd @- u || true; } | logger => NO_CHECK
         JOB | curl -fd @- u                    => NO_CHECK
+        JOB && curl u || (sleep 5; curl u)     => NO_CHECK, and the first curl is PING, and NO_FALLBACK
+        JOB && curl u; [ $? = 0 ] || curl v    => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
+        JOB && curl u || exit 1                => curl is PING
+        curl u/go && JOB && curl u || curl v   => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         curl -f https://a/x | /opt/import      => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";
@@ -180,6 +184,10 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             )
             .replace("SKIPS", "no later command has to run after a failure")
             .replace("COUNTS", "is to fail the job (if not, use a script)")
+            .replace(
+                "NO_FALLBACK",
+                "a failed ping needs no second try or other reaction (otherwise use a script)",
+            )
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
         let advice = advice_for(&converted_entry(&command)).remove(0);
@@ -225,11 +233,19 @@ fn the_entry_to_write_instead_shows_no_secret() {
         "JOB 'http://bob:sesame'@'host/u' | logger\n",
         "JOB && curl -u me:sesame https://a\n",
         "JOB && curl 'https://a/api/push/sesame?status=up'\n",
+        "JOB && curl https://a/ping/sesame0123456789abcdef/backup\n",
         "JOB; curl \"https://a/$??token=sesame\"\n",
     ] {
         let said = advice_for(&converted_entry(command))[0].in_one_line().text;
         assert!(!said.contains("sesame") && said.contains("***"), "{said}");
     }
+}
+
+#[test]
+fn the_name_in_a_ping_is_no_secret() {
+    let text = converted_entry("JOB && curl https://a/ping/backup\n");
+    let entry = advice_for(&text)[0].entry.clone().expect(&text);
+    assert!(entry.contains("https://a/ping/backup"), "{entry}");
 }
 
 #[test]

@@ -125,6 +125,9 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         JOB && curl https://a >>data.csv       =>
         JOB && curl -d "$(cat out)" https://a  =>
         curl https://a/start && JOB            =>
+        curl u/health && JOB || curl v         => a check goes before the job
+        curl u/go && [ -f a ] && JOB && curl u || curl v => a check goes before the job
+        JOB && curl -fd @log u || curl v       => or if a request before the || only reports
         JOB && curl -f -T /dump https://a      =>
         JOB && curl -d @/dump https://a        =>
         JOB && curl -fsSo /new https://a       =>
@@ -188,6 +191,11 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         set -e; trap 'curl u || curl v' 0; JOB => job counts as failed
         { JOB || exit; curl u; } || exit 1     => job counts as failed
         JOB && echo ok | curl -d @- u || exit 1 => job counts as failed
+        JOB; [ $? = 0 ] && curl u || exit 1    => job counts as failed
+        JOB; [ $? = 0 ] && curl u || { curl v; exit 1; } => job counts as failed
+        JOB || exit; curl -d at=$(hostname) u || curl v => job counts as failed
+        set -e; JOB; curl u && curl v || exit 1; /opt/b => must not fail the job
+        JOB || exit; curl u || { logger again; curl u; } || exit 1 =>
         JOB && { curl u || { sleep 5; curl u; } || true; } =>
         JOB && { curl u || { curl v; date; }; } =>
         JOB || exit; curl u || exit 1          =>
@@ -386,7 +394,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         if JOB; then rm -f a; else echo no | mail ops; fi => 0 even if job fails
         if /opt/check; then JOB; else logger standby; exit 0; fi =>
         JOB; if [ $? != 0 ]; then mail ops; exit $?; fi; /opt/b => with $s in place of the next $?
-        /opt/check && JOB || echo standby      => goes before that, as CHECK || exit 0
+        /opt/check && JOB || echo standby      => goes before the job, as CHECK || exit 0
         if ! JOB; then s=$?; exit $s; fi       => end the branch for its failure with exit 1
         JOB; /opt/other; curl u/$?             => into a script
         JOB; echo $?; exit $?                  => status of echo, not of job

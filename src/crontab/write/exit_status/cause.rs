@@ -72,6 +72,8 @@ pub(in crate::crontab) struct Assumptions {
     pub has_errexit: bool,
     /// Whether it skips commands for another reason, such as an `&&` after a pipe.
     pub skips_commands: bool,
+    /// Whether a command that follows the failure of a ping no longer does.
+    pub drops_fallback: bool,
     /// The programs whose failures stop counting. They must do no work of their own.
     pub only_report: Vec<String>,
     /// The programs whose failures still do not count.

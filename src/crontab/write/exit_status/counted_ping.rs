@@ -7,7 +7,7 @@ use super::main_program::{
 use super::names::{first_program, main_program};
 use super::trap::Trap;
 use super::unclear::may_do_work;
-use super::work::{is_likely_job, is_own_program, is_program};
+use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
@@ -27,6 +27,8 @@ struct Ping<'a, 't> {
     /// The position of its pipeline among all.
     at: usize,
     request: &'a Command<'t>,
+    /// Whether its failure may rightly count, as that of a request for `…/cron.php` may.
+    may_do_work: bool,
 }
 
 impl Ping<'_, '_> {
@@ -48,26 +50,25 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
     let lists = handlers.iter().map(Vec::as_slice).chain([script]);
     let and_ors = Vec::from_iter(lists.flat_map(and_ors_at_any_depth));
     // With `curl URL || …`, the user has said what a failure of the request means.
-    let is_handled =
-        |ping: &Ping<'_, '_>| (and_ors.iter()).any(|it| handles_ping_alone(it, ping, &pipelines));
+    let may_count = |ping: &Ping<'_, '_>| {
+        ping.may_do_work || (and_ors.iter()).any(|it| handles_ping_alone(it, ping, &pipelines))
+    };
     let mut pings = pings_among(&pipelines);
     pings.retain(|it| has_pipefail || !is_before_pipe(it.request, &pipelines));
-    let last = pings.iter().rfind(|it| !is_handled(it))?;
+    let last = pings.iter().rfind(|it| !may_count(it))?;
     let job = job_among(&pipelines[..last.at], script)?;
 
     let mut after_success = commands_that_run(script, pipelines[job].tokens, None);
     for ping in pings.iter().filter(|it| it.at > job).take(PINGS_MAX) {
-        if !after_success
-            .iter()
-            .any(|(start, _)| *start == ping.start())
-        {
+        let follows_success = (after_success.iter()).any(|(start, _)| *start == ping.start());
+        if !follows_success {
             continue;
         }
         let tokens = pipelines[ping.at].tokens;
         if !failure_fails_script(script, tokens) {
             // The second try in `curl URL || { sleep 5; curl URL; }` follows a success too, and may fail as well.
             after_success.extend(commands_that_run(script, tokens, Some(Rounds::All)));
-        } else if !is_handled(ping) {
+        } else if !may_count(ping) {
             return Some(CountedPing {
                 job: main_program(&pipelines[job].commands[0]),
                 ping: first_program(ping.request.tokens),
@@ -77,23 +78,26 @@ pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<C
     None
 }
 
-/// Returns whether a command has a `||` after a ping, and no work before that. In `JOB && curl URL || exit 1`,
-/// the `||` is there for the job.
+/// Returns whether a `||` follows a ping in this command, and is there for nothing but requests. In
+/// `JOB && curl URL || exit 1` and `[ $? = 0 ] && curl URL || exit 1`, it is there for the job.
 fn handles_ping_alone(command: &AndOr<'_>, ping: &Ping<'_, '_>, all: &[&Pipeline<'_>]) -> bool {
-    let follows_ping = |it: &&Pipeline<'_>| span_of(it.tokens).start > ping.start();
-    let mut later = command.pipelines.iter().filter(follows_ping);
-    later.find(|it| it.runs_on_failure).is_some_and(|handler| {
-        let before = span_of(command.tokens).start..span_of(handler.tokens).start;
-        let mut tried = (all.iter()).filter(|it| before.contains(&span_of(it.tokens).start));
-        before.contains(&ping.start())
-            && tried.all(|it| !is_program(it) || request_of_ping(it).is_some())
-    })
+    let next = (command.pipelines.iter()).find(|it| span_of(it.tokens).start > ping.start());
+    let Some(handler) = next.filter(|it| it.runs_on_failure) else {
+        return false;
+    };
+    let before = span_of(command.tokens).start..span_of(handler.tokens).start;
+    let mut tried = (all.iter()).filter(|it| before.contains(&span_of(it.tokens).start));
+    let is_request = |it: &&Pipeline<'_>| request_of_ping(it).is_some();
+    before.contains(&ping.start())
+        && tried.next().is_some_and(is_request)
+        && tried.all(|it| is_request(it) || !steps(it.tokens).iter().any(does_work))
 }
 
 /// Returns a ping whose failure only a pipe hides. Even one before the job matters, as in `curl URL | ts && JOB`.
 pub(super) fn ping_that_pipefail_would_count(script: &[AndOr<'_>]) -> Option<String> {
     let pipelines = innermost_pipelines(script);
     let mut pings = pings_among(&pipelines);
+    pings.retain(|it| !it.may_do_work);
     let has_ping =
         |work: &&Pipeline<'_>| (pings.iter()).any(|it| span_of(work.tokens).contains(&it.start()));
     // Without other work, the request is the job.
@@ -108,13 +112,16 @@ pub(super) fn ping_that_pipefail_would_count(script: &[AndOr<'_>]) -> Option<Str
 
 fn pings_among<'a, 't>(pipelines: &[&'a Pipeline<'t>]) -> Vec<Ping<'a, 't>> {
     let pings = pipelines.iter().enumerate().filter_map(|(at, pipeline)| {
-        let request = request_of_ping(pipeline)?;
-        Some(Ping { at, request })
+        Some(Ping {
+            at,
+            request: request_of_ping(pipeline)?,
+            may_do_work: may_do_work(std::slice::from_ref(*pipeline)),
+        })
     });
     Vec::from_iter(pings)
 }
 
-/// Returns the request of a pipeline that does no work of its own, as in `echo done | curl -d @- URL | ts`.
+/// Returns the request of a pipeline that has no other work, as in `echo done | curl -d @- URL | ts`.
 fn request_of_ping<'a, 't>(pipeline: &'a Pipeline<'t>) -> Option<&'a Command<'t>> {
     let at = (pipeline.commands.iter()).position(|it| it.role() > Role::Incidental)?;
     let request = &pipeline.commands[at];
@@ -123,8 +130,7 @@ fn request_of_ping<'a, 't>(pipeline: &'a Pipeline<'t>) -> Option<&'a Command<'t>
     };
     let is_ping = matches!(request.kind, CommandKind::Simple)
         && (request.role() == Role::Ping || steps(request.tokens).iter().any(posts_message))
-        && (Role::Ping..Role::Job).contains(&pipeline.role())
-        && !may_do_work(std::slice::from_ref(pipeline));
+        && (Role::Ping..Role::Job).contains(&pipeline.role());
     is_ping.then_some(request)
 }
 

@@ -73,18 +73,14 @@ pub(super) fn and_ors_at_any_depth<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a And
 }
 
 fn lists_within<'a, 't>(pipeline: &'a Pipeline<'t>) -> impl Iterator<Item = &'a [AndOr<'t>]> {
-    pipeline
-        .commands
-        .iter()
-        .flat_map(|command| match &command.kind {
-            CommandKind::Simple => Vec::new(),
-            CommandKind::Braces(list) | CommandKind::Subshell(list) => vec![&list[..]],
-            CommandKind::Compound(branches) => Vec::from_iter(
-                branches
-                    .iter()
-                    .flat_map(|it| [&it.condition[..], &it.body[..]]),
-            ),
-        })
+    (pipeline.commands.iter()).flat_map(|command| match &command.kind {
+        CommandKind::Simple => Vec::new(),
+        CommandKind::Braces(list) | CommandKind::Subshell(list) => vec![&list[..]],
+        CommandKind::Compound(branches) => {
+            let lists = branches.iter().flat_map(|it| [&it.condition, &it.body]);
+            Vec::from_iter(lists.map(Vec::as_slice))
+        }
+    })
 }
 
 /// Returns whether one of these pipelines hides the status of a command, unless the shell has `pipefail`.

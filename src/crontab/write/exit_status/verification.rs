@@ -8,7 +8,8 @@ use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
 use super::dry_run::{Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script};
 use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
-use super::work::{does_work, is_likely_job, is_program};
+use super::work::{does_work, is_likely_job, is_own_program};
+use crate::crontab::judge::roles::Role;
 use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
@@ -30,6 +31,8 @@ pub(super) struct Caveats<'a, 't> {
     pub hidden: Vec<&'a Pipeline<'t>>,
     /// Whether a failure begins to skip commands, as that of `JOB | gzip && COMMAND` does with `pipefail`.
     pub skips_commands: bool,
+    /// Whether the failure of a ping no longer starts a command, as it does in `JOB && curl URL || curl OTHER`.
+    pub drops_fallback: bool,
     /// The requests that send or save a file, and whose failures begin to count. Each may still be a mere report.
     pub counted_requests: Vec<&'a Command<'t>>,
 }
@@ -49,7 +52,9 @@ impl<'a, 't> Rewrite<'a, 't> {
         if programs.len() > PROGRAMS_MAX {
             return Err(Obstacle::TooIntricate);
         }
-        programs.retain(|it| !self.is_in_report(span_of(it.old.tokens).start));
+        let is_report = |it: &Program<'_, '_>| self.is_in_report(span_of(it.old.tokens).start);
+        let drops_fallback = (programs.iter()).any(|it| is_report(it) && self.drops_fallback(it));
+        programs.retain(|it| !is_report(it));
         // The handler in `set -e; (JOB || logger failed); JOB2` is there so that JOB2 runs after a failure too.
         if programs
             .iter()
@@ -66,6 +71,7 @@ impl<'a, 't> Rewrite<'a, 't> {
             None => Ok(Caveats {
                 hidden,
                 skips_commands,
+                drops_fallback,
                 counted_requests,
             }),
         }
@@ -88,13 +94,17 @@ impl<'a, 't> Rewrite<'a, 't> {
     /// Returns whether the new script leaves out a command of the old one, if a program fails in these rounds of each.
     /// The ping in `(JOB; date) && curl URL` is meant to be left out.
     fn skips_more(&self, program: &Program<'_, '_>, old: Option<Rounds>, new: Rounds) -> bool {
-        let mut new = commands_that_run(self.new, program.new.tokens, Some(new));
+        let new = commands_that_run(self.new, program.new.tokens, Some(new));
         let mut old = commands_that_run(self.old, program.old.tokens, old);
         old.retain(|(offset, _)| !self.is_in_report(*offset));
-        old.iter().any(|(_, name)| {
-            let counterpart = new.iter().position(|(_, other)| other == name);
-            counterpart.map(|at| new.swap_remove(at)).is_none()
-        })
+        lacks_any(new, &old)
+    }
+
+    fn drops_fallback(&self, report: &Program<'_, '_>) -> bool {
+        let new = commands_that_run(self.new, report.new.tokens, Some(Rounds::All));
+        let mut old = commands_that_run(self.old, report.old.tokens, Some(Rounds::All));
+        old.retain(|(_, name)| name != "exit");
+        lacks_any(new, &old)
     }
 
     /// Returns the programs whose failures stay hidden, unless one of them is likely to be a job.
@@ -149,9 +159,16 @@ impl<'a, 't> Rewrite<'a, 't> {
 }
 
 fn programs_of<'a, 't>(script: &'a [AndOr<'t>]) -> impl Iterator<Item = &'a Pipeline<'t>> {
-    innermost_pipelines(script)
-        .into_iter()
-        .filter(|it| is_program(it))
+    let is_program = |it: &&Pipeline<'_>| it.role() > Role::Incidental || is_own_program(it);
+    innermost_pipelines(script).into_iter().filter(is_program)
+}
+
+/// Compares two results of [`commands_that_run`] by their names, because the changes move the offsets.
+fn lacks_any(mut new: Vec<(usize, String)>, old: &[(usize, String)]) -> bool {
+    old.iter().any(|(_, name)| {
+        let counterpart = new.iter().position(|(_, other)| other == name);
+        counterpart.map(|at| new.swap_remove(at)).is_none()
+    })
 }
 
 fn is_request(command: &Command<'_>) -> bool {

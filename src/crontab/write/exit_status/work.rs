@@ -26,8 +26,3 @@ pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
 pub(super) fn is_likely_job(pipeline: &Pipeline<'_>) -> bool {
     pipeline.role() == Role::Job || is_own_program(pipeline)
 }
-
-/// Returns whether a pipeline is more than a preparation, a test or an `echo`.
-pub(super) fn is_program(pipeline: &Pipeline<'_>) -> bool {
-    pipeline.role() > Role::Incidental || is_own_program(pipeline)
-}

@@ -18,9 +18,16 @@ use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 impl Script<'_, '_> {
     /// Rewrites pipelines that are joined by `&&` and `||`, and follow the commands `before`.
     pub(super) fn and_or(&mut self, and_or: &AndOr<'_>, before: &[AndOr<'_>], position: Position) {
-        let parts = and_or.parts();
+        let mut parts = and_or.parts();
         self.work(&parts, position);
-        self.ping_before_job(parts.work);
+        if let Some(ping) = self.start_ping(parts.work) {
+            self.stop_counting(ping.tokens);
+            self.ignore_failure(span_of(ping.tokens));
+            // A handler after `curl URL/start && JOB && curl URL` is there for the job, and not for a check.
+            if !parts.pings.is_empty() && !parts.work.iter().any(Pipeline::has_test) {
+                parts.work = &parts.work[1..];
+            }
+        }
         let job = name_of_work(and_or);
         self.handlers(&parts, job.clone(), position);
         // As in `JOB || exit && JOB2`.
@@ -41,19 +48,16 @@ impl Script<'_, '_> {
         }
     }
 
-    /// Keeps the job from depending on the request in `curl URL/start && JOB`. That may also be a check,
+    /// Returns the request in `curl URL/start && JOB`, on which the job must not depend. That may also be a check,
     /// so it is taken for a ping only if another one follows the job.
-    fn ping_before_job(&mut self, work: &[Pipeline<'_>]) {
-        let [first, .., last] = work else { return };
+    fn start_ping<'p, 't>(&self, work: &'p [Pipeline<'t>]) -> Option<&'p Pipeline<'t>> {
+        let [first, .., last] = work else { return None };
         if !first.is_ping() || may_do_work(&work[..1]) {
-            return;
+            return None;
         }
         let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();
         let is_ping = |step: &ShellStep| role_of_step(step, false) == Role::Ping;
-        if last.role() > Role::Ping && steps(&rest).iter().any(is_ping) {
-            self.stop_counting(first.tokens);
-            self.ignore_failure(span_of(first.tokens));
-        }
+        (last.role() > Role::Ping && steps(&rest).iter().any(is_ping)).then_some(first)
     }
 
     /// Moves the pings of `JOB && curl URL` into a hook, or else ignores their status.

@@ -197,6 +197,7 @@ impl<'s, 'a> Script<'s, 'a> {
         assumptions.stay_hidden.extend(hidden);
         assumptions.counted_requests.extend(requests);
         assumptions.skips_commands |= caveats.skips_commands;
+        assumptions.drops_fallback |= caveats.drops_fallback;
     }
 
     /// Turns each `&>FILE` into `>FILE 2>&1`.
