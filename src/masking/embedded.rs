@@ -25,7 +25,7 @@ const LIKELY_PINGS: [&str; 4] = ["/api/push/", "/heartbeat/", "cronitor.link/", 
 
 /// Healthchecks has this path under any host name, before a key of at least this length. A shorter word is a name.
 const PING_PATH: &str = "/ping/";
-const PING_KEY_LENGTH: usize = 22;
+const PING_KEY_LENGTH_MIN: usize = 22;
 
 /// How a text is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,11 +49,6 @@ pub(super) fn secrets_in_script(
     is_searched: impl Fn(usize) -> bool,
 ) -> Secrets {
     Reader::new(script, Syntax::Script, rules).secrets(is_searched)
-}
-
-fn begins_with_ping_key(text: &str) -> bool {
-    let is_of_key = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
-    (text.get(..PING_KEY_LENGTH)).is_some_and(|key| key.chars().all(is_of_key))
 }
 
 struct Reader<'a> {
@@ -93,20 +88,36 @@ impl<'a> Reader<'a> {
         }
         if self.text.contains('/') {
             let is_wary = self.rules == Rules::Wary;
-            let likely = LIKELY_PINGS.iter().chain([&PING_PATH]).filter(|_| is_wary);
+            let likely = LIKELY_PINGS.iter().filter(|_| is_wary);
             for marker in WEBHOOKS.iter().chain(likely) {
                 for (at, _) in self.text.match_indices(marker) {
-                    let start = at + marker.len();
-                    let is_name =
-                        *marker == PING_PATH && !begins_with_ping_key(&self.text[start..]);
-                    if is_searched(at) && !is_name {
-                        secrets.push(self.value_at(start).0);
+                    if is_searched(at) {
+                        secrets.push(self.value_at(at + marker.len()).0);
                     }
+                }
+            }
+            for (at, _) in self.text.match_indices(PING_PATH) {
+                if is_wary && is_searched(at) {
+                    secrets.extend(self.ping_key_at(at + PING_PATH.len()));
                 }
             }
         }
         secrets.retain(|secret| !secret.is_empty());
         secrets
+    }
+
+    /// Leaves out an ending such as `/start`, by which whoever fills in the masks can tell the pings apart.
+    fn ping_key_at(&mut self, start: usize) -> Option<Range<usize>> {
+        let is_of_key = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+        let rest = self.text[start..].trim_start_matches(is_of_key);
+        let key = start..self.text.len() - rest.len();
+        if key.len() < PING_KEY_LENGTH_MIN {
+            None
+        } else if rest.starts_with('/') {
+            Some(key)
+        } else {
+            Some(self.value_at(start).0)
+        }
     }
 
     /// Returns the value of `NAME=VALUE` or `"NAME": "VALUE"` if it is a secret. The separator is

@@ -36,6 +36,8 @@ const REPLACEMENTS: &str = r#"
     JOB $s; echo "$?x" \$?             => -- /bin/sh -c 'JOB $s; rc=$?; echo "${rc}x" \$?; exit $rc'
     curl https://a/go; JOB; echo done  => -- /bin/sh -c 'curl https://a/go; JOB; s=$?; echo done; exit $s'
     JOB; curl https://hc-ping.com/0b1c2d3e-0000-4000-8000-0b1c2d3e4f5a/$? => -- /bin/sh -c 'JOB; s=$?; (exit $s); curl https://hc-ping.com/***; exit $s'
+    JOB; curl https://a/ping/0123456789abcdefghijkl/$? => -- /bin/sh -c 'JOB; s=$?; curl https://a/ping/***/$s; exit $s'
+    JOB; curl https://a/api/push/token/${?} => -- /bin/sh -c 'JOB; s=$?; (exit $s); curl https://a/api/push/***; exit $s'
     JOB; /opt/other                    => -- /bin/sh -c 'JOB; s=$?; /opt/other || s=$?; exit $s'
     JOB; [ $? = 0 ] || echo no         => -- /bin/sh -c 'JOB; s=$?; [ $s = 0 ] || echo no; exit $s'
     JOB; if [ $? = 0 ]; then curl u; fi => -- /bin/sh -c 'JOB; s=$?; if [ $s = 0 ]; then curl u; fi; exit $s'
@@ -171,6 +173,7 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB && curl u || (sleep 5; curl u)     => NO_CHECK, and the first curl is PING, and NO_FALLBACK
         JOB && curl u; [ $? = 0 ] || curl v    => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         JOB && curl u || exit 1                => curl is PING
+        JOB && curl u || { logger no; exit 1; }; /opt/b | logger => NO_CHECK, and curl is PING, and NO_FALLBACK
         curl u/go && JOB && curl u || curl v   => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         curl -f https://a/x | /opt/import      => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
@@ -242,10 +245,16 @@ fn the_entry_to_write_instead_shows_no_secret() {
 }
 
 #[test]
-fn the_name_in_a_ping_is_no_secret() {
-    let text = converted_entry("JOB && curl https://a/ping/backup\n");
-    let entry = advice_for(&text)[0].entry.clone().expect(&text);
-    assert!(entry.contains("https://a/ping/backup"), "{entry}");
+fn only_the_key_of_a_self_hosted_ping_is_masked() {
+    let table = "
+        https://a/ping/backup                           => https://a/ping/backup
+        https://a/ping/0123456789abcdefghijkl           => https://a/ping/***
+        https://a/ping/0123456789abcdefghijkl/db/start  => https://a/ping/***/db/start";
+    for (url, shown) in cases(table) {
+        let text = converted_entry(&format!("JOB && curl {url}"));
+        let entry = advice_for(&text)[0].entry.clone().expect(&text);
+        assert!(entry.contains(&format!("'curl {shown}'")), "{entry}");
+    }
 }
 
 #[test]

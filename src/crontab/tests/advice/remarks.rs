@@ -199,6 +199,9 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB && { curl u || { sleep 5; curl u; } || true; } =>
         JOB && { curl u || { curl v; date; }; } =>
         JOB || exit; curl u || exit 1          =>
+        JOB || exit; sleep 9 && curl -f u || exit 1 =>
+        out=$(JOB 2>&1) || exit; curl u        => status of curl too
+        out=$(JOB 2>&1) && { curl u || curl v; } => status of curl too
         JOB || exit; curl u || curl v || exit 1 =>
         JOB || exit; curl u || { curl v; exit 1; } =>
         rm a; rm b; rm c; rm d; JOB || exit; curl u => job counts as failed

@@ -1,6 +1,7 @@
 //! Finds a ping whose failure fails a finished job, in whatever way the script says `JOB && curl URL`.
 
 use super::dry_run::{Rounds, commands_that_run, failure_fails_script};
+use super::exit::is_exit;
 use super::main_program::{
     and_ors_at_any_depth, innermost_pipelines, is_before_pipe, pipelines_with_work,
 };
@@ -8,7 +9,7 @@ use super::names::{first_program, main_program};
 use super::trap::Trap;
 use super::unclear::may_do_work;
 use super::work::{does_work, is_likely_job, is_own_program};
-use crate::crontab::judge::roles::Role;
+use crate::crontab::judge::roles::{Role, is_test};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
@@ -87,10 +88,12 @@ fn handles_ping_alone(command: &AndOr<'_>, ping: &Ping<'_, '_>, all: &[&Pipeline
     };
     let before = span_of(command.tokens).start..span_of(handler.tokens).start;
     let mut tried = (all.iter()).filter(|it| before.contains(&span_of(it.tokens).start));
-    let is_request = |it: &&Pipeline<'_>| request_of_ping(it).is_some();
+    let may_fail_too = |step: &ShellStep| does_work(step) || is_test(step) || is_exit(step);
     before.contains(&ping.start())
-        && tried.next().is_some_and(is_request)
-        && tried.all(|it| is_request(it) || !steps(it.tokens).iter().any(does_work))
+        && tried.all(|it| {
+            request_of_ping(it).is_some()
+                || !(is_likely_job(it) || steps(it.tokens).iter().any(may_fail_too))
+        })
 }
 
 /// Returns a ping whose failure only a pipe hides. Even one before the job matters, as in `curl URL | ts && JOB`.
@@ -139,8 +142,9 @@ fn job_among(pipelines: &[&Pipeline<'_>], script: &[AndOr<'_>]) -> Option<usize>
     let position_of = |job: &&Pipeline<'_>| {
         (pipelines.iter()).position(|it| span_of(it.tokens) == span_of(job.tokens))
     };
-    let work = pipelines_with_work(script).into_iter();
-    let (likely, others): (Vec<_>, Vec<_>) = work.partition(|it| is_likely_job(it));
+    let all = innermost_pipelines(script).into_iter();
+    let (likely, mut others): (Vec<_>, Vec<_>) = all.partition(|it| is_likely_job(it));
+    others.retain(|it| steps(it.tokens).iter().any(does_work));
     // In `docker start db && curl URL/health && JOB`, the first program only prepares for the job.
     let jobs = [likely, others].into_iter().find_map(|mut programs| {
         programs.truncate(JOBS_MAX);

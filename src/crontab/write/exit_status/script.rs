@@ -151,7 +151,7 @@ impl<'s, 'a> Script<'s, 'a> {
         let command = &tokens[..length];
         let written = &self.text[span_of(command)];
         // The user copies what is masked from the present entry, so that part has to work as it is.
-        let uses = |text: &str| text.matches("$?").count();
+        let uses = |text: &str| text.matches("$?").count() + text.matches("${?}").count();
         if uses(&without_likely_passwords(written)) < uses(written) {
             let restore = format!("(exit ${}); ", self.variable);
             self.edits.insert(span_of(command).start, restore);
