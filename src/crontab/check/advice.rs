@@ -221,8 +221,8 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
     }
     let mut text = format!("if {}, ", conditions.join(", and "));
     if wrong.needs_on_success {
-        text += "use a hook, which ends after 10 s, even during a retry; once every host has \
-                 dblock 0.2.4 or newer, ";
+        text += "move the ping that follows the job into a hook, which ends after 10 s, even during \
+                 a retry; once every host has dblock 0.2.4 or newer, ";
     }
     if entry.contains("***") {
         text += "with each *** replaced by all that it hides, quotes too, ";
