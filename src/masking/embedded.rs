@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
         let key = start..self.text.len() - rest.len();
         if key.len() < PING_KEY_LENGTH_MIN {
             None
-        } else if rest.starts_with('/') {
+        } else if rest.starts_with(['/', '?']) {
             Some(key)
         } else {
             Some(self.value_at(start).0)

@@ -77,6 +77,7 @@ const REPLACEMENTS: &str = r#"
     JOB; echo $?; cmp a b              => -- /bin/sh -c 'JOB; s=$?; echo $s; cmp a b || s=$?; exit $s'
     JOB; test -s out                   => -- /bin/sh -c 'JOB; s=$?; test -s out || s=$?; exit $s'
     dump | gzip >d || exit 1; scp d b: => -- bash -o pipefail -c 'dump | gzip >d || exit 1; scp d b:'
+    JOB; sh -c "notify ${?}"           => -- /bin/sh -c 'JOB; s=$?; sh -c "notify $s"; exit $s'
     rsync a b; /opt/notify $?          => -- /bin/sh -c 'rsync a b; s=$?; /opt/notify $s; exit $s'
     s=1; JOB; echo $((s))              => -- /bin/sh -c 's=1; JOB; rc=$?; echo $((s)); exit $rc'
     JOB; rm tmp || true                => -- /bin/sh -c 'JOB; s=$?; rm tmp || true; exit $s'
@@ -173,8 +174,9 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB && curl u || (sleep 5; curl u)     => NO_CHECK, and the first curl is PING, and NO_FALLBACK
         JOB && curl u; [ $? = 0 ] || curl v    => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         JOB && curl u || exit 1                => curl is PING
+        JOB >log; curl -d @log u/${?}          => NO_CHECK, and curl is PING
         JOB && curl u || { logger no; exit 1; }; /opt/b | logger => NO_CHECK, and curl is PING, and NO_FALLBACK
-        curl u/go && JOB && curl u || curl v   => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
+        curl http://a/go && JOB && curl http://a || curl v => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         curl -f https://a/x | /opt/import      => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";

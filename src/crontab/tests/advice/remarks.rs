@@ -126,7 +126,8 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         JOB && curl -d "$(cat out)" https://a  =>
         curl https://a/start && JOB            =>
         curl u/health && JOB || curl v         => a check goes before the job
-        curl u/go && [ -f a ] && JOB && curl u || curl v => a check goes before the job
+        curl http://db/up && JOB && curl http://a || echo standby => a check goes before the job
+        curl http://a/go && [ -f a ] && JOB && curl http://a || curl v => a check goes before the job
         JOB && curl -fd @log u || curl v       => or if a request before the || only reports
         JOB && curl -f -T /dump https://a      =>
         JOB && curl -d @/dump https://a        =>
@@ -201,6 +202,12 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB || exit; curl u || exit 1          =>
         JOB || exit; sleep 9 && curl -f u || exit 1 =>
         out=$(JOB 2>&1) || exit; curl u        => status of curl too
+        KEY=$(/opt/key 2>&1) JOB || exit; curl u => job counts as failed
+        out=$(rsync a b 2>&1) || exit; curl u  => rsync counts as failed
+        if ! out=$(JOB 2>&1); then exit 1; fi; curl u => job counts as failed
+        if out=$(JOB 2>&1); then curl u; else echo $out | mail ops; fi => if job fails, dblock sees
+        if ! out=$(JOB 2>&1); then echo $out | mail ops; fi => if job fails, dblock sees
+        if ! out=$(JOB 2>&1); then echo $out | mail ops; exit 1; fi =>
         out=$(JOB 2>&1) && { curl u || curl v; } => status of curl too
         JOB || exit; curl u || curl v || exit 1 =>
         JOB || exit; curl u || { curl v; exit 1; } =>

@@ -2,7 +2,7 @@
 
 use super::dry_run::{Rounds, failure_counts};
 use super::settled::ignores_failure_at;
-use super::work::{may_be_job, role_without_condition};
+use super::work::{may_be_job, role_without_condition, steps_with_captured};
 use crate::crontab::judge::roles::{Role, is_test, reports};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
@@ -11,7 +11,7 @@ use crate::crontab::read::syntax::AndOr;
 /// Returns whether a command is an `if`, or a loop that may give up, whose condition is the job. Nothing but
 /// messages and pauses depend on that.
 pub(super) fn reports_on_job(command: &[ShellToken]) -> bool {
-    let steps = steps(command);
+    let steps = steps_with_captured(command);
     let Some((condition, rest)) = steps.split_first() else {
         return false;
     };

@@ -8,7 +8,7 @@ use super::main_program::{
 use super::names::{first_program, main_program};
 use super::trap::Trap;
 use super::unclear::may_do_work;
-use super::work::{does_work, is_likely_job, is_own_program};
+use super::work::{does_work, is_likely_job, is_own_program, steps_with_captured};
 use crate::crontab::judge::roles::{Role, is_test};
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
@@ -144,7 +144,7 @@ fn job_among(pipelines: &[&Pipeline<'_>], script: &[AndOr<'_>]) -> Option<usize>
     };
     let all = innermost_pipelines(script).into_iter();
     let (likely, mut others): (Vec<_>, Vec<_>) = all.partition(|it| is_likely_job(it));
-    others.retain(|it| steps(it.tokens).iter().any(does_work));
+    others.retain(|it| steps_with_captured(it.tokens).iter().any(does_work));
     // In `docker start db && curl URL/health && JOB`, the first program only prepares for the job.
     let jobs = [likely, others].into_iter().find_map(|mut programs| {
         programs.truncate(JOBS_MAX);

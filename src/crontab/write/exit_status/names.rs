@@ -1,8 +1,8 @@
 //! The names by which a warning calls the parts of a command.
 
 use super::main_program::position_of_work;
-use super::work::{does_work, role_without_condition};
-use crate::crontab::judge::roles::{Role, captured, position_of_job, role_of_step};
+use super::work::{does_work, role_without_condition, steps_with_captured};
+use crate::crontab::judge::roles::{Role, position_of_job, role_of_step};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
@@ -19,11 +19,7 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
         CommandKind::Braces(list) | CommandKind::Subshell(list) => {
             name_of_work(&list[position_of_job(list).unwrap_or(0)])
         }
-        CommandKind::Simple => likeliest_job(
-            captured(command.tokens)
-                .as_deref()
-                .unwrap_or(command.tokens),
-        ),
+        CommandKind::Simple => likeliest_job(command.tokens),
         CommandKind::Compound(branches) => {
             let mut bodies = branches.iter().map(|branch| &branch.body);
             let in_body = bodies.find_map(|body| body.get(position_of_work(body)?));
@@ -36,11 +32,11 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
 fn likeliest_job(tokens: &[ShellToken]) -> String {
     let rank = |step: &&ShellStep| (does_work(step), role_without_condition(step));
     // Of equal ones, `max_by_key` takes the last.
-    name_of(steps(tokens).iter().rev().max_by_key(rank))
+    name_of(steps_with_captured(tokens).iter().rev().max_by_key(rank))
 }
 
 pub(super) fn first_program(tokens: &[ShellToken]) -> String {
-    name_of(steps(tokens).first())
+    name_of(steps_with_captured(tokens).first())
 }
 
 /// Returns the program whose status these steps end with. A bare `exit` only passes that on.

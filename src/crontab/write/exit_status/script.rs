@@ -84,8 +84,13 @@ impl<'s, 'a> Script<'s, 'a> {
         }
     }
 
-    fn rewritten(&self) -> String {
-        self.edits.applied_to(self.text, 0..self.text.len())
+    /// The rules know nothing of each other. If two change the same word, that must cost no more than the new entry.
+    fn rewritten(&mut self) -> String {
+        let text = self.edits.applied_to(self.text, 0..self.text.len());
+        text.unwrap_or_else(|| {
+            self.give_up(Obstacle::TooIntricate);
+            self.text.to_owned()
+        })
     }
 
     fn found(&mut self, cause: Cause) {

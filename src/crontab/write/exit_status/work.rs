@@ -1,6 +1,7 @@
 //! Whether a step does work of its own, even if it is the condition of an `if`.
 
-use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
+use crate::crontab::judge::roles::{Role, captured, names_file, reports, role_of_step};
+use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
 use crate::crontab::read::syntax::Pipeline;
 
@@ -19,8 +20,23 @@ pub(super) fn role_without_condition(step: &ShellStep) -> Role {
     role_of_step(&step.without_condition(), false)
 }
 
+/// Returns the steps of a command, with those of JOB in place of each `NAME=$(JOB 2>&1)`.
+pub(super) fn steps_with_captured(command: &[ShellToken]) -> Vec<ShellStep> {
+    let mut tokens = Vec::new();
+    for (at, word) in command.iter().enumerate() {
+        // Before a program, the assignment only sets a variable for that.
+        let is_prefix = command.get(at + 1).is_some_and(ShellToken::is_word);
+        match captured(&command[at..=at]) {
+            Some(job) if !is_prefix => tokens.extend(job),
+            _ => tokens.push(word.clone()),
+        }
+    }
+    steps(&tokens)
+}
+
 pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
-    (steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
+    (steps_with_captured(pipeline.tokens).iter())
+        .any(|step| role_without_condition(step) == Role::Job)
 }
 
 pub(super) fn is_likely_job(pipeline: &Pipeline<'_>) -> bool {

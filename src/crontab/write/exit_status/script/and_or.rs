@@ -7,7 +7,9 @@ use super::super::dry_run::Rounds;
 use super::super::exit::{TESTS, is_exit, is_exit_with_chosen_status};
 use super::super::hook;
 use super::super::names::{first_program, name_of_last_status, name_of_work};
-use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out_status};
+use super::super::unclear::{
+    have_same_host, logs_ping, may_do_work, may_handle_check, single_out_status,
+};
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
@@ -23,8 +25,9 @@ impl Script<'_, '_> {
         if let Some(ping) = self.start_ping(parts.work) {
             self.stop_counting(ping.tokens);
             self.ignore_failure(span_of(ping.tokens));
-            // A handler after `curl URL/start && JOB && curl URL` is there for the job, and not for a check.
-            if !parts.pings.is_empty() && !parts.work.iter().any(Pipeline::has_test) {
+            // A request to the same host as the ping after the job is no check that a handler might be there for.
+            let is_of_monitor = parts.pings.iter().any(|it| have_same_host(ping, it));
+            if is_of_monitor && !parts.work.iter().any(Pipeline::has_test) {
                 parts.work = &parts.work[1..];
             }
         }
@@ -89,8 +92,9 @@ impl Script<'_, '_> {
         if position == Position::EndOfJob
             && self.context.may_add_hook
             && hook::can_replace_pings(parts, before, &self.shell)
+            && let Some(hook) = self.edits.cut(self.text, span.clone())
         {
-            self.context.hook = Some(self.edits.cut(self.text, span.clone()));
+            self.context.hook = Some(hook);
             self.edits.replace(span_of(work.tokens).end..span.start, "");
         } else {
             self.ignore_failure(span);

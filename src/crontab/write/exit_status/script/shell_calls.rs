@@ -46,7 +46,7 @@ impl<'s, 'a> Script<'s, 'a> {
     /// Rewrites the script of `SHELL -c SCRIPT`.
     pub(super) fn shell_call(&mut self, call: &ShellCall, position: Position) {
         let text = &call.script.text;
-        let mut tokens = shell::tokens(text).unwrap_or_default();
+        let mut tokens = tokens_of_script(text);
         if let Some(at) = position_of_sourced_job(&tokens) {
             // The file then counts like a program. But it may call `exit`, or change the shell's state.
             tokens.remove(at);
@@ -165,7 +165,7 @@ impl<'s, 'a> Script<'s, 'a> {
             return;
         }
         let text = self.rewritten();
-        let tokens = shell::tokens(&text).unwrap_or_default();
+        let tokens = tokens_of_script(&text);
         let Some(mut new) = syntax::parse(&tokens) else {
             return self.give_up(Obstacle::TooIntricate);
         };
@@ -216,4 +216,16 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
     }
+}
+
+/// Their texts have `$?` for `${?}` too, so that no rule has to know both spellings.
+fn tokens_of_script(script: &str) -> Vec<ShellToken> {
+    let mut tokens = shell::tokens(script).unwrap_or_default();
+    for word in tokens
+        .iter_mut()
+        .filter(|it| it.kind == TokenKind::Expanded)
+    {
+        word.text = word.text.replace("${?}", "$?");
+    }
+    tokens
 }
