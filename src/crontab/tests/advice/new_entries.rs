@@ -176,7 +176,6 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB && curl u || exit 1                => curl is PING
         JOB >log; curl -d @log u/${?}          => NO_CHECK, and curl is PING
         JOB && curl u || { logger no; exit 1; }; /opt/b | logger => NO_CHECK, and curl is PING, and NO_FALLBACK
-        curl http://a/go && JOB && curl http://a || curl v => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         curl -f https://a/x | /opt/import      => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";

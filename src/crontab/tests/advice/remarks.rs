@@ -126,8 +126,8 @@ fn a_request_is_pointed_out_unless_its_status_tells_the_truth() {
         JOB && curl -d "$(cat out)" https://a  =>
         curl https://a/start && JOB            =>
         curl u/health && JOB || curl v         => a check goes before the job
-        curl http://db/up && JOB && curl http://a || echo standby => a check goes before the job
-        curl http://a/go && [ -f a ] && JOB && curl http://a || curl v => a check goes before the job
+        curl u/health && JOB && curl u || echo standby => a check goes before the job
+        curl u/go && JOB && curl u || curl v   => or if a request before the || only reports
         JOB && curl -fd @log u || curl v       => or if a request before the || only reports
         JOB && curl -f -T /dump https://a      =>
         JOB && curl -d @/dump https://a        =>

@@ -60,14 +60,6 @@ pub(super) fn is_url(word: &str) -> bool {
     word.starts_with("http://") || word.starts_with("https://")
 }
 
-pub(super) fn have_same_host(request: &Pipeline<'_>, other: &Pipeline<'_>) -> bool {
-    let [host, other_host] = [request, other].map(|pipeline| {
-        let url = pipeline.tokens.iter().find(|word| is_url(&word.text))?;
-        url.text.split('/').nth(2)
-    });
-    host.is_some() && host == other_host
-}
-
 /// Returns whether the main program of a list stands out from the later ones. `rm -f old; rsync …`
 /// and `rsync …; rm -f old` look alike.
 pub(super) fn is_clearly_the_job(job: &AndOr<'_>, later: &[AndOr<'_>]) -> bool {

@@ -7,9 +7,7 @@ use super::super::dry_run::Rounds;
 use super::super::exit::{TESTS, is_exit, is_exit_with_chosen_status};
 use super::super::hook;
 use super::super::names::{first_program, name_of_last_status, name_of_work};
-use super::super::unclear::{
-    have_same_host, logs_ping, may_do_work, may_handle_check, single_out_status,
-};
+use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out_status};
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
@@ -20,17 +18,9 @@ use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 impl Script<'_, '_> {
     /// Rewrites pipelines that are joined by `&&` and `||`, and follow the commands `before`.
     pub(super) fn and_or(&mut self, and_or: &AndOr<'_>, before: &[AndOr<'_>], position: Position) {
-        let mut parts = and_or.parts();
+        let parts = and_or.parts();
         self.work(&parts, position);
-        if let Some(ping) = self.start_ping(parts.work) {
-            self.stop_counting(ping.tokens);
-            self.ignore_failure(span_of(ping.tokens));
-            // A request to the same host as the ping after the job is no check that a handler might be there for.
-            let is_of_monitor = parts.pings.iter().any(|it| have_same_host(ping, it));
-            if is_of_monitor && !parts.work.iter().any(Pipeline::has_test) {
-                parts.work = &parts.work[1..];
-            }
-        }
+        self.ping_before_job(parts.work);
         let job = name_of_work(and_or);
         self.handlers(&parts, job.clone(), position);
         // As in `JOB || exit && JOB2`.
@@ -51,16 +41,19 @@ impl Script<'_, '_> {
         }
     }
 
-    /// Returns the request in `curl URL/start && JOB`, on which the job must not depend. That may also be a check,
+    /// Keeps the job from depending on the request in `curl URL/start && JOB`. That may also be a check,
     /// so it is taken for a ping only if another one follows the job.
-    fn start_ping<'p, 't>(&self, work: &'p [Pipeline<'t>]) -> Option<&'p Pipeline<'t>> {
-        let [first, .., last] = work else { return None };
+    fn ping_before_job(&mut self, work: &[Pipeline<'_>]) {
+        let [first, .., last] = work else { return };
         if !first.is_ping() || may_do_work(&work[..1]) {
-            return None;
+            return;
         }
         let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();
         let is_ping = |step: &ShellStep| role_of_step(step, false) == Role::Ping;
-        (last.role() > Role::Ping && steps(&rest).iter().any(is_ping)).then_some(first)
+        if last.role() > Role::Ping && steps(&rest).iter().any(is_ping) {
+            self.stop_counting(first.tokens);
+            self.ignore_failure(span_of(first.tokens));
+        }
     }
 
     /// Moves the pings of `JOB && curl URL` into a hook, or else ignores their status.
