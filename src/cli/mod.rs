@@ -29,6 +29,7 @@ mod run;
 mod since;
 mod store;
 mod stray_word;
+mod units;
 pub(crate) mod values;
 
 pub use advice::advice;
@@ -54,6 +55,7 @@ pub(crate) use run::{OPTIONS_OF_EVERY, RunOptions, TriggerArg, advice_on_missing
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
 pub(crate) use stray_word::StrayWord;
+pub(crate) use units::advice_on_units;
 
 // These are public paths of items that are defined elsewhere. dblock does not use them.
 pub use crate::compat::command_line::{AcquireArgs, Cli, Command, InitArgs, RunArgs};

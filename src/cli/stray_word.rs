@@ -1,18 +1,25 @@
-//! A value behind a switch of `run`, as in `--at-most-once true -- job`. The configuration file
-//! gives switches such a value, but on the command line it is the first word of the job.
+//! A word that is meant for an option of `run`, but is the first word of the job. That happens to a
+//! value behind a switch, as in `--at-most-once true -- job`, which is how the configuration file
+//! has it. It also happens to a text without its quotes, as in `--on-success sh ping.sh -- job`.
 
 use std::ffi::{OsStr, OsString};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
 
-/// The first word of a job, if it directly follows a switch and has further words behind it. It may
-/// well be the right program: only a few names, and a program that does not exist, raise doubts.
+use super::values::takes_text;
+
+/// The first word of a job, if no `--` precedes it. It may well be the right program.
 #[derive(Clone, Debug)]
-pub(crate) struct StrayWord {
-    switch: String,
-    word: String,
-    next_word: String,
+pub(crate) enum StrayWord {
+    /// It has further words behind it. Only a few names, and a program that does not exist, raise doubts.
+    AfterSwitch {
+        switch: String,
+        word: String,
+        next_word: String,
+    },
+    /// It follows a text of one word, and a `--` comes later.
+    AfterText { option: String },
 }
 
 impl StrayWord {
@@ -26,17 +33,42 @@ impl StrayWord {
         let [word, next_word, ..] = job else {
             return None;
         };
-        let before_job = line.iter().rev().nth(job.len())?;
-        Some(Self {
-            switch: last_switch(before_job.as_ref().to_str()?, definition)?,
-            word: word.to_str()?.to_owned(),
-            next_word: next_word.to_string_lossy().into_owned(),
+        let mut before_job = line.iter().rev().skip(job.len());
+        let last = before_job.next()?.as_ref().to_str()?;
+        if let Some(switch) = last_switch(last, definition) {
+            return Some(Self::AfterSwitch {
+                switch,
+                word: word.to_str()?.to_owned(),
+                next_word: next_word.to_string_lossy().into_owned(),
+            });
+        }
+        let has_late_separator = last != "--" && job.iter().any(|word| word == "--");
+        let was_quoted = last.contains(char::is_whitespace);
+        if was_quoted || !has_late_separator {
+            return None;
+        }
+        let option = match last.split_once('=') {
+            Some((option, _)) if option.starts_with("--") => option,
+            _ => before_job.next()?.as_ref().to_str()?,
+        };
+        let name = option.strip_prefix("--")?;
+        let run = definition();
+        let known = run.get_arguments().find(|it| it.get_long() == Some(name))?;
+        takes_text(known).then(|| Self::AfterText {
+            option: option.to_owned(),
         })
     }
 
     /// Returns the usage error for `true` and `false`, which ignore their arguments.
     pub(super) fn mistake(&self) -> Option<clap::Error> {
-        let Self { switch, word, .. } = self;
+        let Self::AfterSwitch {
+            switch,
+            word,
+            next_word,
+        } = self
+        else {
+            return None;
+        };
         let remedy = match word.as_str() {
             "true" => "remove 'true'".to_owned(),
             "false" => format!("remove both {switch} and 'false'"),
@@ -48,27 +80,39 @@ impl StrayWord {
         );
         let mut error = clap::Error::raw(ErrorKind::InvalidValue, why);
         // It takes both words to make the mistake, and in a crontab the second may expand to nothing.
-        let culprit = format!("{word} {}", self.next_word);
+        let culprit = format!("{word} {next_word}");
         error.insert(ContextKind::InvalidValue, ContextValue::String(culprit));
         Some(error)
     }
 
-    /// Returns advice about `yes`, which exists as a program, and never ends.
+    /// Returns advice about a word that may exist as a program, so that no error would give it away.
     pub(crate) fn advice(&self) -> Option<String> {
-        let switch = &self.switch;
-        (self.word == "yes").then(|| {
-            format!(
-                "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or put \
-                 -- before it if it is the job"
-            )
-        })
+        match self {
+            Self::AfterSwitch { switch, word, .. } => (word == "yes").then(|| {
+                format!(
+                    "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or \
+                     put -- before it if it is the job"
+                )
+            }),
+            // The word itself may be a secret, such as the URL of a ping.
+            Self::AfterText { option } => Some(format!(
+                "{option} takes one word, so the next word runs as the job: put quotes around the \
+                 whole value, or -- before that word if it is the job"
+            )),
+        }
     }
 
-    /// Returns what to add to "command not found". A path was surely meant as a program.
+    /// Returns what to add to "command not found".
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
-        let switch = &self.switch;
-        (!self.word.contains('/'))
-            .then(|| format!("{switch} takes no value: if that word is meant as one, remove it"))
+        match self {
+            // A path was surely meant as a program.
+            Self::AfterSwitch { switch, word, .. } => (!word.contains('/')).then(|| {
+                format!("{switch} takes no value: if that word is meant as one, remove it")
+            }),
+            Self::AfterText { option } => Some(format!(
+                "if that word belongs to {option}, put quotes around the whole value"
+            )),
+        }
     }
 }
 

@@ -12,8 +12,17 @@ pub(super) const DURATION_NAMES: [&str; 2] = ["D", "WHEN"];
 
 /// Returns whether the value of an option is, or may be, a duration.
 pub(crate) fn takes_duration(option: &Arg) -> bool {
+    has_value_named(option, &DURATION_NAMES)
+}
+
+/// Returns whether the value of an option is a shell command or other free text.
+pub(crate) fn takes_text(option: &Arg) -> bool {
+    has_value_named(option, &["CMD", "TEXT"])
+}
+
+fn has_value_named(option: &Arg, wanted: &[&str]) -> bool {
     let mut names = option.get_value_names().unwrap_or_default().iter();
-    names.any(|name| DURATION_NAMES.contains(&name.as_str()))
+    names.any(|name| wanted.contains(&name.as_str()))
 }
 
 pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {

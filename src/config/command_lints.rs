@@ -6,8 +6,7 @@ use super::defaults::RUN;
 use super::environment::{Environment, cron_tz};
 use super::key_lints::{invisible, lookalike, pattern};
 use super::lints::duration;
-use crate::cli::values::takes_duration;
-use crate::cli::{self, Invocation, StoreArgs};
+use crate::cli::{self, Invocation, StoreArgs, advice_on_units};
 use crate::lock::Key;
 use crate::schedule::named_zone;
 use crate::store::Field;
@@ -32,7 +31,7 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
     advice.extend(unknown_zone(invocation));
     advice.extend(stray_word(invocation));
     advice.extend(missing_every(invocation));
-    advice.extend(durations(matches));
+    advice.extend(advice_on_units(matches, duration));
     advice
 }
 
@@ -77,34 +76,6 @@ fn unknown_zone(invocation: &Invocation) -> Option<String> {
     let name = cron_tz().filter(|name| named_zone(name).is_none())?;
     let is_scheduled = matches!(invocation, Invocation::Run(args) if args.every.is_some());
     is_scheduled.then(|| format!("the variable CRON_TZ is ignored: unknown time zone {name}"))
-}
-
-/// Checks the units of the options' values, as they were typed.
-fn durations(matches: &ArgMatches) -> Vec<String> {
-    let (mut path, mut options) = (Vec::new(), matches);
-    while let Some((name, inner)) = options.subcommand() {
-        path.push(name);
-        options = inner;
-    }
-    let check = |id: &str| {
-        let text = options.get_raw(id)?.next()?.to_str()?;
-        let advice = duration(id, text)?;
-        // Only now, because it takes time to define a command.
-        let name = duration_option(&path, id)?;
-        Some(format!("--{name} {advice}"))
-    };
-    options.ids().filter_map(|id| check(id.as_str())).collect()
-}
-
-/// Returns the long name of an option, if it takes a duration. `path` has the names of its command.
-fn duration_option(path: &[&str], id: &str) -> Option<String> {
-    let dblock = cli::command_for(path.first()?);
-    let command = path
-        .iter()
-        .try_fold(&dblock, |outer, name| outer.find_subcommand(name))?;
-    let mut options = command.get_arguments();
-    let option = options.find(|option| option.get_id() == id && takes_duration(option))?;
-    option.get_long().map(str::to_owned)
 }
 
 fn variables(store: &StoreArgs) -> Vec<String> {
@@ -225,7 +196,7 @@ mod tests {
             let mut advice = |value| {
                 let words = line.split(' ').chain([value]);
                 match dblock.try_get_matches_from_mut(words) {
-                    Ok(matches) => durations(&matches).concat(),
+                    Ok(matches) => advice_on_units(&matches, duration).concat(),
                     // Some options do not allow that much.
                     Err(error) => cli::advice(&error, "").unwrap_or_default(),
                 }
@@ -239,6 +210,6 @@ mod tests {
     fn other_values_are_not_taken_for_durations() {
         let line = "dblock run --key 10M --note 10M -- 10M".split(' ');
         let matches = cli::command().try_get_matches_from(line).expect("a line");
-        assert_eq!(durations(&matches), [""; 0]);
+        assert_eq!(advice_on_units(&matches, duration), [""; 0]);
     }
 }

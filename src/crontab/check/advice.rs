@@ -1,5 +1,5 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
-//! that nobody gets, a preference, a time zone or an option without effect.
+//! that nobody gets, a preference, a time zone or an option without effect, or a slip in dblock's arguments.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
@@ -10,7 +10,9 @@ use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
-use crate::crontab::read::locked::{Locked, runs_job};
+use crate::crontab::read::arguments::likely_mistakes;
+use crate::crontab::read::directives::named_keys;
+use crate::crontab::read::locked::{Locked, calls_of_dblock, runs_job};
 use crate::crontab::read::scheduled::scheduled;
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
@@ -49,7 +51,8 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let notes = unheard_alerts(table)
         .chain(useless_preferences(table))
         .chain(ignored_zones(table))
-        .chain(options_without_every(table));
+        .chain(options_without_every(table))
+        .chain(doubtful_arguments(table));
     let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
     for job in &table.jobs {
         if let Some(locked) = Locked::of(job)
@@ -352,6 +355,18 @@ fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
             "{advice}, unless the settings have 'every' for this key"
         )))
     })
+}
+
+fn doubtful_arguments(table: &Table<'_>) -> Vec<LineNote> {
+    let named = named_keys(table);
+    let mut notes = Vec::new();
+    for job in &table.jobs {
+        for call in calls_of_dblock(job, &named) {
+            let mistakes = likely_mistakes(&call.words[1..]);
+            notes.extend(mistakes.into_iter().map(|text| job.note(text)));
+        }
+    }
+    notes
 }
 
 fn useless_preferences(table: &Table<'_>) -> Vec<LineNote> {

@@ -4,13 +4,12 @@ use std::collections::{HashMap, HashSet};
 
 use crate::crontab::host::{CronHost, StoreSetting};
 use crate::crontab::note::LineNote;
-use crate::crontab::read::arguments::{are_for_dblock, position_of_dblock, refusal};
+use crate::crontab::read::arguments::{position_of_dblock, refusal};
 use crate::crontab::read::directives::{NamedKeys, named_keys};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::{Locked, calls_of_dblock};
 use crate::crontab::read::scheduled::{ScheduledLine, scheduled};
-use crate::crontab::read::steps::steps;
 use crate::crontab::read::table::Table;
 
 /// Returns the problems, in the order of their lines.
@@ -45,24 +44,11 @@ fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Opt
     if job.command.contains("<(") || job.command.contains(">(") {
         return None;
     }
-    let locked = Locked::of(job);
-    let dblock = match &locked {
-        // A conversion may have named dblock by a path with another name.
-        Some(locked) if locked.is_converted(job, named) => locked.program.file_name(),
-        _ => "dblock",
-    };
-    let mut all_steps = steps(&job.tokens);
-    if let Some(locked) = &locked {
-        // The job may be a second dblock.
-        all_steps.extend(steps(locked.command));
-    }
-    let mut calls = all_steps
-        .iter()
-        .filter(|step| step.program() == dblock && are_for_dblock(&step.words[1..]));
-    if let Some(why) = calls.find_map(|call| refusal(&call.words[1..])) {
+    let calls = calls_of_dblock(job, named);
+    if let Some(why) = calls.iter().find_map(|call| refusal(&call.words[1..])) {
         return Some(why);
     }
-    let launch = Launch::of(job, &locked?)?;
+    let launch = Launch::of(job, &Locked::of(job)?)?;
     match host.store(&launch) {
         StoreSetting::Refused(why) => Some(why),
         _ => None,

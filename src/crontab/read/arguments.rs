@@ -6,11 +6,12 @@ use std::sync::LazyLock;
 
 use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, Command};
+use clap::{Arg, ArgMatches, Command};
 use clap_lex::RawArgs;
 
 use super::shell::ShellToken;
-use crate::cli;
+use crate::cli::{self, RunOptions};
+use crate::durations::advice_on_months;
 
 static DBLOCK: LazyLock<Command> = LazyLock::new(|| {
     let mut command = cli::command();
@@ -131,20 +132,34 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
     Some((definitions, None))
 }
 
-/// Returns the usage error that dblock is certain to give for these arguments, if there is one.
-pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
+/// Parses arguments as dblock would. The second result is there if the command is `run`.
+fn parse(arguments: &[ShellToken]) -> Result<(ArgMatches, Option<RunOptions>), clap::Error> {
     let words = arguments.iter().map(|word| &*word.text);
     let command = cli::command_for(words.clone().next().unwrap_or_default());
     let line = Vec::from_iter(["dblock"].into_iter().chain(words));
-    let error = match command.try_get_matches_from(&line) {
-        Ok(matches) => {
-            let matches = matches.subcommand_matches("run")?;
-            let mut run = cli::RunOptions::from_arg_matches(matches).ok()?;
-            run.check(&line).err()?
-        }
-        Err(error) if error.use_stderr() => error,
-        Err(_) => return None,
+    let matches = command.try_get_matches_from(&line)?;
+    let of_run = matches.subcommand_matches("run");
+    let mut run = of_run.and_then(|matches| RunOptions::from_arg_matches(matches).ok());
+    if let Some(run) = &mut run {
+        run.check(&line)?;
+    }
+    Ok((matches, run))
+}
+
+/// Returns the likely mistakes in arguments that dblock accepts. It warns about them in a terminal, which
+/// an entry of a crontab never has.
+pub(in crate::crontab) fn likely_mistakes(arguments: &[ShellToken]) -> Vec<String> {
+    let Ok((matches, run)) = parse(arguments) else {
+        return Vec::new();
     };
+    let mut advice = cli::advice_on_units(&matches, |_, text| advice_on_months(text));
+    advice.extend(run.and_then(|run| run.stray_word?.advice()));
+    advice
+}
+
+/// Returns the usage error that dblock is certain to give for these arguments, if there is one.
+pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
+    let error = parse(arguments).err().filter(clap::Error::use_stderr)?;
     // A substitution may stand for any number of words. So where there is one, only a mistake
     // in a word that is written out is certain.
     let mut before_job = arguments.iter().take_while(|word| word.text != "--");

@@ -1,11 +1,12 @@
 //! A line that starts `dblock run`.
 
-use super::arguments::{RunOption, position_of_dblock, run_options};
+use super::arguments::{RunOption, are_for_dblock, position_of_dblock, run_options};
 use super::command::{is_preparation, random_delay, simple_commands};
 use super::directives::NamedKeys;
 use super::job_line::JobLine;
 use super::naming::looks_generated;
 use super::shell::ShellToken;
+use super::steps::{ShellStep, steps};
 use crate::crontab::note::LineNote;
 
 /// Returns whether a command starts dblock, if only within a script.
@@ -16,6 +17,23 @@ pub(in crate::crontab) fn mentions_dblock(job: &JobLine<'_>) -> bool {
 /// Returns whether a command starts `dblock run`, if only within a script.
 pub(in crate::crontab) fn runs_job(job: &JobLine<'_>) -> bool {
     Locked::of(job).is_some() || job.command.contains("dblock run ")
+}
+
+/// Returns the steps of a line that start dblock, with whichever command.
+pub(in crate::crontab) fn calls_of_dblock(job: &JobLine<'_>, named: &NamedKeys) -> Vec<ShellStep> {
+    let locked = Locked::of(job);
+    let dblock = match &locked {
+        // A conversion may have named dblock by a path with another name.
+        Some(locked) if locked.is_converted(job, named) => locked.program.file_name(),
+        _ => "dblock",
+    };
+    let mut calls = steps(&job.tokens);
+    if let Some(locked) = &locked {
+        // The job may be a second dblock.
+        calls.extend(steps(locked.command));
+    }
+    calls.retain(|step| step.program() == dblock && are_for_dblock(&step.words[1..]));
+    calls
 }
 
 /// The parts of a command that starts `dblock run`.

@@ -695,6 +695,18 @@ fn a_url_with_an_address_never_becomes_the_socket() {
 }
 
 #[test]
+fn a_hook_without_its_quotes_is_pointed_out() {
+    let store = TestStore::embedded();
+    let run = |words: &str| store.run("k").args(words.split(' ')).run();
+    let advised = run("--verbose --on-failure nice true -- job").code(0);
+    advised.says(&["--on-failure takes one word, so the next word runs as the job"]);
+    let missing = run("--on-success sh ./no-ping -- job").code(127);
+    missing.one_line(&["if that word belongs to --on-success"]);
+    // This may be right as it is, so cron has nothing to mail.
+    run("--on-failure page true -- file").code(0).quiet();
+}
+
+#[test]
 fn a_value_behind_a_switch_is_pointed_out() {
     let store = TestStore::embedded();
     let run = |words: &str| store.run("k").args(words.split(' ')).run();
