@@ -169,7 +169,8 @@ impl<'a> Runner<'a> {
             epilogue.write_report(&report(&verdict), console);
         }
         // This hook comes last, because only now is it certain that the run has not failed.
-        if verdict.succeeded {
+        // A job that was told to stop may exit with 0, and have done only half of its work.
+        if verdict.succeeded && !verdict.was_interrupted() {
             let reason = format!("the job under \"{}\" succeeded", grant.key);
             run_hook(Hook::Success, Some(&reason), events);
         }

@@ -187,12 +187,14 @@ fn only_the_run_that_succeeds_runs_the_success_hook() {
 fn status_0_of_a_job_that_was_cut_short_does_not_run_the_success_hook() {
     let store = TestStore::embedded();
     let job = "trap 'exit 0' TERM; echo $$; sleep 60 & wait";
-    let (run, pings) = with_ping(&store, "stopped");
-    let mut run = run.args(["--every", "1d"]).job(job).start();
-    run.job();
-    run.signal(SIGTERM);
-    run.wait().code(0);
-    assert_eq!(pings(), 0);
+    for (key, options) in [("scheduled", ["--every", "1d"]), ("plain", ["--ttl", "1m"])] {
+        let (run, pings) = with_ping(&store, key);
+        let mut run = run.args(options).job(job).start();
+        run.job();
+        run.signal(SIGTERM);
+        run.wait().code(0);
+        assert_eq!(pings(), 0, "{key}");
+    }
 
     let (run, pings) = with_ping(&store, "lost");
     let mut run = run.args(["--ttl", "3s"]).job(job).start();
