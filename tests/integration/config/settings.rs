@@ -237,6 +237,24 @@ fn configured(file: &Path) -> Dblock {
 }
 
 #[test]
+fn config_show_masks_the_secrets_in_hooks() {
+    let store = TestStore::embedded();
+    let config = store.file("config.toml");
+    let text = "[run]\n\
+        on-success = 'curl https://hc-ping.com/sesame'\n\
+        on-failure = 'curl -u me:sesame https://a.example/api/push/sesame'\n\
+        on-busy = 'logger -p cron.info busy'\n";
+    fs::write(&config, text).expect("the file can be written");
+    for command in ["config show", "config show --json"] {
+        let output = configured(&config).args(command.split(' ')).run().code(0);
+        let shown = output.text();
+        assert!(!shown.contains("sesame"), "{shown}");
+        assert!(shown.contains("curl https://hc-ping.com/***"), "{shown}");
+        assert!(shown.contains("logger -p cron.info busy"), "{shown}");
+    }
+}
+
+#[test]
 fn the_file_has_defaults_for_options() {
     let store = TestStore::embedded();
     let config = store.file("config.toml");
