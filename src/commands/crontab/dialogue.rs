@@ -206,9 +206,11 @@ impl Dialogue {
     }
 
     /// Says why the crontab gets no line for `dblock alert`.
-    pub(super) fn explain_empty_mailto(self) {
+    pub(super) fn explain_missing_alert(self, why: &str) {
         self.blank_line();
-        self.say("MAILTO is empty, so cron mails nothing, and a line for 'dblock alert' would reach nobody");
+        self.say(&format!(
+            "{why}, so cron mails nothing, and a line for 'dblock alert' would reach nobody"
+        ));
         self.say(
             "to hear when a job fails or is missed, add the line '*/5 * * * * dblock alert' with \
              MAILTO=ADDRESS above it, or with a --command that sends the messages: see 'man dblock-alert'",

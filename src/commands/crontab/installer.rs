@@ -379,7 +379,7 @@ impl Installer<'_> {
                     additions.push(line);
                 }
             }
-            Some(AlertOffer::WouldReachNobody) => self.dialogue.explain_empty_mailto(),
+            Some(AlertOffer::WouldReachNobody { why }) => self.dialogue.explain_missing_alert(why),
             None => {}
         }
         Ok(additions)

@@ -1,7 +1,7 @@
 //! The lines that `--install` offers to add to a converted crontab.
 
 use crate::cli::CrontabFormat as Format;
-use crate::crontab::read::alert::{has_empty_mailto, mentions_alert};
+use crate::crontab::read::alert::{mailto_without_recipient, mentions_alert};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::table::Table;
@@ -17,8 +17,10 @@ pub(crate) struct Addition {
 /// What can be done for a crontab that lacks `dblock alert`.
 pub(crate) enum AlertOffer {
     Line(Addition),
-    /// `MAILTO` is empty where the line would stand.
-    WouldReachNobody,
+    /// `MAILTO` has no recipient where the line would stand.
+    WouldReachNobody {
+        why: &'static str,
+    },
 }
 
 impl Table<'_> {
@@ -51,8 +53,8 @@ impl Table<'_> {
             .scheduled_lines()
             .filter(|(job, _)| job.marker.is_none())
             .last()?;
-        if has_empty_mailto(job) {
-            return Some(AlertOffer::WouldReachNobody);
+        if let Some(why) = mailto_without_recipient(job) {
+            return Some(AlertOffer::WouldReachNobody { why });
         }
         let mut words = vec!["*/5 * * * *".to_owned()];
         words.extend(job.user.map(str::to_owned));

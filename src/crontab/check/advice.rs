@@ -309,7 +309,7 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
 fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let (why, remedy) = match discarded_alerts(job)? {
-            Discarded::EmptyMailto => ("MAILTO is empty", "put MAILTO=ADDRESS above it"),
+            Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above it"),
             Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
             Discarded::MailOnlyOnFailure => ("with -n cron does not mail them", "remove the -n"),
         };

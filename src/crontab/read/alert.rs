@@ -7,7 +7,8 @@ use super::shell::ShellToken;
 /// Why nobody gets what an entry prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) enum Discarded {
-    EmptyMailto,
+    /// With the result of [`mailto_without_recipient`].
+    Mailto(&'static str),
     DevNull,
     /// cronie's `-n`. `alert` exits with 0 when it has printed its message.
     MailOnlyOnFailure,
@@ -18,9 +19,13 @@ pub(in crate::crontab) fn mentions_alert(job: &JobLine<'_>) -> bool {
     after_alert(job).is_some() || job.command.contains("dblock alert")
 }
 
-/// Returns whether cron mails nothing for an entry, and for one that is added directly below it.
-pub(in crate::crontab) fn has_empty_mailto(job: &JobLine<'_>) -> bool {
-    job.variables.get("MAILTO") == Some("")
+/// Returns why cron's mail reaches nobody, if so. That also holds for an entry that is added directly below this one.
+pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<&'static str> {
+    match job.variables.get("MAILTO")?.trim() {
+        "" => Some("MAILTO is empty"),
+        "/dev/null" => Some("MAILTO is /dev/null"),
+        _ => None,
+    }
 }
 
 /// Returns why nobody gets the messages of an entry with `dblock alert`, if that is certain.
@@ -34,12 +39,13 @@ pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarde
     if rest.iter().any(may_deliver) {
         return None;
     }
-    match rest.windows(2).rfind(|pair| pair[0].redirects_output()) {
-        Some(pair) => (pair[1].text == "/dev/null").then_some(Discarded::DevNull),
-        None if has_empty_mailto(job) => Some(Discarded::EmptyMailto),
-        None => (job.head.split_whitespace().next_back() == Some("-n"))
-            .then_some(Discarded::MailOnlyOnFailure),
+    if let Some(pair) = rest.windows(2).rfind(|pair| pair[0].redirects_output()) {
+        return (pair[1].text == "/dev/null").then_some(Discarded::DevNull);
     }
+    if let Some(why) = mailto_without_recipient(job) {
+        return Some(Discarded::Mailto(why));
+    }
+    (job.head.split_whitespace().next_back() == Some("-n")).then_some(Discarded::MailOnlyOnFailure)
 }
 
 /// Returns the tokens that follow `dblock alert`.

@@ -25,6 +25,8 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         MAILTO=""\n*/5 * * * * dblock alert                        => MAILTO is empty
         MAILTO=\n*/5 * * * * dblock alert 2>&1                     => MAILTO is empty
         */5 * * * * dblock alert >/dev/null 2>&1                   => goes to /dev/null
+        MAILTO=" "\n*/5 * * * * dblock alert                       => MAILTO is empty
+        MAILTO=/dev/null\n*/5 * * * * dblock alert                 => MAILTO is /dev/null
         */5 * * * * -n dblock alert                                => remove the -n
         MAILTO=""\n*/5 * * * * dblock alert --command page         =>
         MAILTO=""\n*/5 * * * * dblock alert | logger               =>
