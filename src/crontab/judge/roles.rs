@@ -1,8 +1,9 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
 
+use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::command::{is_built_in, is_preparation};
-use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, is_among, steps};
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::steps::{ShellStep, is_among};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
 
 /// Programs whose status 1 is an answer, and no failure.
@@ -34,7 +35,7 @@ impl Command<'_> {
             }
             CommandKind::Simple | CommandKind::Compound(_) => {
                 let writes_file = writes_file(self.tokens);
-                let steps = steps(captured(self.tokens).as_deref().unwrap_or(self.tokens));
+                let steps = steps_with_captured(self.tokens);
                 let role = highest(steps.iter().map(|step| role_of_step(step, writes_file)));
                 // A loop that is left early may only wait for something.
                 if steps.iter().any(|step| step.is_one_of("break")) {
@@ -60,12 +61,12 @@ impl Pipeline<'_> {
     }
 
     pub(in crate::crontab) fn has_test(&self) -> bool {
-        steps(self.tokens).iter().any(is_test)
+        steps_with_captured(self.tokens).iter().any(is_test)
     }
 
     /// Returns whether it is one of these commands, and nothing else.
     pub(in crate::crontab) fn is_only(&self, programs: &str) -> bool {
-        matches!(&steps(self.tokens)[..], [step] if step.is_one_of(programs))
+        matches!(&steps_with_captured(self.tokens)[..], [step] if step.is_one_of(programs))
     }
 
     /// Returns whether it is a ping, or only prints something.
@@ -139,17 +140,6 @@ pub(in crate::crontab) fn position_of_job(list: &[AndOr<'_>]) -> Option<usize> {
     let best = highest(roles.iter().copied());
     let position = roles.iter().position(|role| *role == best)?;
     (best > Role::Incidental).then_some(position)
-}
-
-/// Returns the command in `NAME=$(COMMAND 2>&1)`. That keeps all output of a job for a report, whereas other
-/// substitutions only compute a value.
-pub(in crate::crontab) fn captured(tokens: &[ShellToken]) -> Option<Vec<ShellToken>> {
-    let [word] = tokens else { return None };
-    let (_, rest) = word
-        .text
-        .split_once("=$(")
-        .filter(|_| word.is_assignment())?;
-    shell::tokens(rest.strip_suffix("2>&1)")?)
 }
 
 fn highest(roles: impl Iterator<Item = Role>) -> Role {

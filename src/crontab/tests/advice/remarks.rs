@@ -715,3 +715,22 @@ fn a_status_that_crons_shell_replaces_is_pointed_out() {
         assert_one_note(&notes, words, &text);
     }
 }
+
+#[test]
+fn a_command_whose_output_is_kept_in_a_variable_is_judged_like_any_other() {
+    let table = r#"
+        JOB && m=$(curl -f https://a/x.php 2>&1)           => has to stay where it is
+        JOB && m=$(curl -f https://a/x.php 2>&1) || exit 1 => has to stay where it is
+        JOB && m=$(curl u 2>&1)                            => if curl is only a ping
+        m=$(curl u/go 2>&1) && JOB && wget -qO- u          => if curl and wget are only pings
+        for d in a b; do m=$(JOB $d 2>&1) || echo "$m"; done => if job fails
+        if [ -d a ]; then m=$(JOB 2>&1) || echo "$m"; fi   => if job fails
+        m=$( (JOB | gzip >f) 2>&1); curl -d "$m" u/$?      => into a script
+        m=$({ JOB; /opt/b; } 2>&1) || echo "$m"            => into a script
+        m=$({ JOB && curl u; } 2>&1) || echo "$m"          => into a script
+        m=$(sh -c 'JOB | gzip' 2>&1) || { echo "$m"; exit 1; } => status of gzip, not of job
+        m=$(cd /srv && JOB 2>&1) || echo "$m"              => write instead
+        set -o pipefail; m=$( (JOB | gzip) 2>&1) || exit 1 =>
+        m=$( (JOB | gzip) 2>&1) || true                    =>"#;
+    assert_remarks(table);
+}

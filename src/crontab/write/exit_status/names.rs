@@ -1,10 +1,11 @@
 //! The names by which a warning calls the parts of a command.
 
 use super::main_program::position_of_work;
-use super::work::{does_work, role_without_condition, steps_with_captured};
+use super::work::{does_work, role_without_condition};
 use crate::crontab::judge::roles::{Role, position_of_job, role_of_step};
+use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::steps::ShellStep;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
 
 pub(super) fn name_of_work(and_or: &AndOr<'_>) -> String {
@@ -48,7 +49,7 @@ pub(super) fn name_of_last_status(steps: &[ShellStep]) -> String {
 /// script has several times is numbered.
 pub(super) fn names_of_work(part: &[ShellToken], script: &[ShellToken]) -> Vec<String> {
     const ORDINALS: [&str; 4] = ["first", "second", "third", "fourth"];
-    let (part, all) = (steps(part), steps(script));
+    let (part, all) = (steps_with_captured(part), steps_with_captured(script));
     let work = (part.iter()).filter(|step| role_of_step(step, false) > Role::Incidental);
     Vec::from_iter(work.map(|step| {
         let name = name_of(Some(step));

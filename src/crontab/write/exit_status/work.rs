@@ -1,8 +1,8 @@
 //! Whether a step does work of its own, even if it is the condition of an `if`.
 
-use crate::crontab::judge::roles::{Role, captured, names_file, reports, role_of_step};
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
+use crate::crontab::read::captures::steps_with_captured;
+use crate::crontab::read::steps::ShellStep;
 use crate::crontab::read::syntax::Pipeline;
 
 pub(super) fn may_be_job(step: &ShellStep) -> bool {
@@ -18,20 +18,6 @@ pub(super) fn does_work(step: &ShellStep) -> bool {
 
 pub(super) fn role_without_condition(step: &ShellStep) -> Role {
     role_of_step(&step.without_condition(), false)
-}
-
-/// Returns the steps of a command, with those of JOB in place of each `NAME=$(JOB 2>&1)`.
-pub(super) fn steps_with_captured(command: &[ShellToken]) -> Vec<ShellStep> {
-    let mut tokens = Vec::new();
-    for (at, word) in command.iter().enumerate() {
-        // Before a program, the assignment only sets a variable for that.
-        let is_prefix = command.get(at + 1).is_some_and(ShellToken::is_word);
-        match captured(&command[at..=at]) {
-            Some(job) if !is_prefix => tokens.extend(job),
-            _ => tokens.push(word.clone()),
-        }
-    }
-    steps(&tokens)
 }
 
 pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {

@@ -14,8 +14,9 @@ use super::super::unclear::{
     is_clearly_the_job, is_conditional, single_out_status, tests_before_program,
 };
 use super::{Position, Script};
+use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps};
+use crate::crontab::read::steps::ShellStep;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {
@@ -76,7 +77,7 @@ impl Script<'_, '_> {
         self.and_or(job, before, Position::Within);
         let name = name_of_work(job);
         let cause = if !errexit_stops_at(job) && !is_settled {
-            let steps = Vec::from_iter(list.iter().flat_map(|it| steps(it.tokens)));
+            let steps = Vec::from_iter(list.iter().flat_map(|it| steps_with_captured(it.tokens)));
             let by = match last.ampersand {
                 Some(_) => "the shell".to_owned(),
                 None => name_of_last_status(&steps),
@@ -142,7 +143,11 @@ impl Script<'_, '_> {
         let waits_for_pid = |step: ShellStep| step.is_one_of("wait") && step.words.len() > 1;
         let is_hidden =
             |it: &Pipeline<'_>| effect_of_failure(self.commands, it.tokens) == Effect::Hidden;
-        (self.commands.iter().flat_map(|it| steps(it.tokens))).any(waits_for_pid)
+        (self
+            .commands
+            .iter()
+            .flat_map(|it| steps_with_captured(it.tokens)))
+        .any(waits_for_pid)
             && !main_pipeline(job).is_some_and(is_hidden)
     }
 

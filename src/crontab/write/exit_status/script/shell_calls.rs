@@ -6,11 +6,14 @@ use super::super::context::Context;
 use super::super::counted_ping::{CountedPing, counted_ping};
 use super::super::dry_run::is_lost_in_trap;
 use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_failure};
+use super::super::main_program::innermost_pipelines;
 use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
+use super::super::settled::ignores_failure_at;
 use super::super::sourced::position_of_sourced_job;
 use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script};
+use crate::crontab::read::captures::{captured, steps_with_captured};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
 use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
@@ -69,7 +72,11 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         // Whoever reads these statuses knows of pipes, and any further command would reset them.
         let reads_pipestatus = text.to_lowercase().contains("pipestatus");
-        if reads_pipestatus && steps(&tokens).iter().any(|step| step.is_one_of("exit")) {
+        if reads_pipestatus
+            && steps_with_captured(&tokens)
+                .iter()
+                .any(|step| step.is_one_of("exit"))
+        {
             return;
         }
         if reads_pipestatus {
@@ -78,13 +85,10 @@ impl<'s, 'a> Script<'s, 'a> {
         let job = self.context.job;
         let is_dash = self.context.is_on_this_host
             && self.context.host.is_dash(&call.program.text, job.path());
-        let sets_pipefail =
-            |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");
         let mut inner = Script::new(text, self.context, self.depth + 1);
         inner.commands = &list;
         inner.shell = call.program.file_name().to_owned();
-        inner.has_pipefail =
-            call.has_option("pipefail") || steps(&tokens).iter().any(sets_pipefail);
+        inner.has_pipefail = call.has_option("pipefail") || sets_pipefail(&tokens);
         inner.has_errexit = has_errexit;
         if is_dash {
             inner.redirections_of_bash(&tokens);
@@ -94,10 +98,7 @@ impl<'s, 'a> Script<'s, 'a> {
             // An `exit` in its place would skip what follows, or the further rounds of a loop.
             inner.job_in_condition(report, Obstacle::TooIntricate);
         }
-        inner.list(&list, position);
-        inner.look_for_other_pipe();
-        inner.look_for_other_hidden_failure();
-        inner.look_for_other_counted_ping();
+        inner.walk(position);
         inner.verify_changes(call);
         let (script, needs_pipefail) = (inner.rewritten(), inner.needs_pipefail);
         if needs_pipefail && is_dash && differs_in_bash(text, has_errexit) {
@@ -125,6 +126,41 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
         self.edits.replace(call.script.span.clone(), word);
+    }
+
+    fn walk(&mut self, position: Position) {
+        self.list(self.commands, position);
+        self.look_into_captures();
+        self.look_for_other_pipe();
+        self.look_for_other_hidden_failure();
+        self.look_for_other_counted_ping();
+    }
+
+    /// Looks for a wrong status within each `NAME=$(COMMAND 2>&1)`, which the other rules take for one program.
+    fn look_into_captures(&mut self) {
+        let pipelines = innermost_pipelines(self.commands);
+        for command in pipelines.iter().flat_map(|it| &it.commands) {
+            if let [word] = command.tokens
+                && let Some(text) = captured(word)
+                && !ignores_failure_at(self.commands, word.span.start)
+            {
+                self.without_entry(|script| script.captured_script(text));
+            }
+        }
+    }
+
+    fn captured_script(&mut self, text: &str) {
+        let tokens = tokens_of_script(text);
+        let Some(mut list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
+            return;
+        };
+        // Bash does not pass `set -e` on to a substitution.
+        let has_errexit = mark_errexit(&mut list, false);
+        let mut inner = Script::new(text, self.context, self.depth + 1);
+        inner.commands = &list;
+        inner.has_pipefail = self.has_pipefail || sets_pipefail(&tokens);
+        inner.has_errexit = has_errexit;
+        inner.walk(Position::EndOfShell);
     }
 
     /// The walk follows the main program, and so misses a pipe such as that in `set -e; { JOB; JOB2 | ts; }; date`.
@@ -216,6 +252,13 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
     }
+}
+
+/// A captured command has a shell of its own, so its options do not count.
+fn sets_pipefail(script: &[ShellToken]) -> bool {
+    let sets_it =
+        |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");
+    steps(script).iter().any(sets_it)
 }
 
 /// Their texts have `$?` for `${?}` too, so that no rule has to know both spellings.

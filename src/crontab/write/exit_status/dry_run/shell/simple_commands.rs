@@ -8,6 +8,7 @@ use super::super::comparison::result_of_comparison;
 use super::super::values::expression_in;
 use super::{Flow, Leave, Shell};
 use crate::crontab::judge::roles::{is_test, sends_message};
+use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{ShellStep, shell_call, steps};
 
@@ -19,8 +20,8 @@ impl Shell {
         self.end_with((!holds).into())
     }
 
-    pub(super) fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
-        let steps = steps(tokens);
+    fn note_call(&mut self, tokens: &[ShellToken]) {
+        let steps = steps_with_captured(tokens);
         let program = match shell_call(tokens) {
             // All shells have one name, because a new entry may choose another.
             Some(_) => Some("sh".to_owned()),
@@ -33,7 +34,12 @@ impl Shell {
         } else if steps.iter().any(sends_message) {
             self.outcome.messages.push(tokens[0].span.start);
         }
-        let step = match &steps[..] {
+    }
+
+    pub(super) fn simple_command(&mut self, tokens: &[ShellToken]) -> Flow {
+        self.note_call(tokens);
+        // To this shell, a captured command is only an assignment.
+        let step = match &steps(tokens)[..] {
             [step] if !step.is_one_of("declare export readonly typeset") => step.clone(),
             [] | [_] => {
                 self.variables.assign(tokens);
