@@ -138,7 +138,8 @@ fn describe(wrong: &WrongStatus) -> String {
                  JOB >FILE{rest}"
             )
         }
-        Err(Obstacle::UnclearIntent) => remedy_in_outline(wrong),
+        // An outline mends one cause, and the entry may have another.
+        Err(Obstacle::UnclearIntent) => remedy_in_outline(wrong) + "; then check again",
         Err(Obstacle::SpecialStatus) => {
             "keep the key, and exit with the status of the job, or with 0 for each status N that is \
              no failure: JOB; s=$?; [ $s = N ] && s=0; …; exit $s"

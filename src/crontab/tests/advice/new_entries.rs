@@ -170,7 +170,8 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB >log && curl -fd @log u; date      => NO_CHECK, and a failure of curl COUNTS
         JOB | curl -fd @- u | logger           => NO_CHECK, and a failure of curl COUNTS
         JOB | { curl -fd @- u || true; } | logger => NO_CHECK
-        JOB | curl -fd @- u                    => NO_CHECK
+        JOB | curl -fd @- u                    => NO_CHECK, and a failure of curl COUNTS
+        JOB >log; curl -fd @log u              => NO_CHECK, and a failure of curl COUNTS
         JOB && curl u || (sleep 5; curl u)     => NO_CHECK, and the first curl is PING, and NO_FALLBACK
         JOB && curl u; [ $? = 0 ] || curl v    => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         JOB && curl u || exit 1                => curl is PING

@@ -398,6 +398,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         JOB; [ $? = 0 ] && curl https://a/x.php => of each mere ping
         JOB >o; [ -s o ] && mail ops <o        => is the job, keep
         rsync a b || [ $? -eq 24 ]             =>
+        if JOB; then curl u; else date; fi     => no such branch; then check again
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
         if JOB; then logger ok; else exit 1; fi =>
         if /opt/is-primary; then JOB; fi       =>

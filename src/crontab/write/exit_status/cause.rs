@@ -78,6 +78,6 @@ pub(in crate::crontab) struct Assumptions {
     pub only_report: Vec<String>,
     /// The programs whose failures still do not count.
     pub stay_hidden: Vec<String>,
-    /// The requests whose failures begin to count. They must be a part of the work.
+    /// The requests whose failures count. They must be a part of the work.
     pub counted_requests: Vec<String>,
 }

@@ -33,7 +33,7 @@ pub(super) struct Caveats<'a, 't> {
     pub skips_commands: bool,
     /// Whether the failure of a ping no longer starts a command, as it does in `JOB && curl URL || curl OTHER`.
     pub drops_fallback: bool,
-    /// The requests that send or save a file, and whose failures begin to count. Each may still be a mere report.
+    /// The requests that send or save a file, and whose failures count. Each may still be a mere report.
     pub counted_requests: Vec<&'a Command<'t>>,
 }
 
@@ -63,7 +63,7 @@ impl<'a, 't> Rewrite<'a, 't> {
             return Err(Obstacle::TooIntricate);
         }
         let skips_commands = programs.iter().any(|it| self.hidden_failure_skips_more(it));
-        let counted_requests = self.requests_that_begin_to_count(&programs);
+        let counted_requests = self.requests_that_count(&programs);
         programs.retain(|it| steps_with_captured(it.old.tokens).iter().any(does_work));
         let hidden = self.hidden_programs(&programs)?;
         match self.ping_that_counts() {
@@ -130,13 +130,11 @@ impl<'a, 't> Rewrite<'a, 't> {
         Ok(hidden)
     }
 
-    fn requests_that_begin_to_count(&self, programs: &[Program<'a, 't>]) -> Vec<&'a Command<'t>> {
+    fn requests_that_count(&self, programs: &[Program<'a, 't>]) -> Vec<&'a Command<'t>> {
         let pipelines = innermost_pipelines(self.old);
-        let begins_to_count = |program: &Program<'_, '_>, request: &Command<'_>| {
-            let is_piped = !self.had_pipefail && is_before_pipe(request, &pipelines);
-            let has_counted = !is_piped && failure_fails_script(self.old, program.old.tokens);
-            !has_counted
-                && (self.adds_pipefail || !is_piped)
+        let has_pipefail = self.had_pipefail || self.adds_pipefail;
+        let counts = |program: &Program<'_, '_>, request: &Command<'_>| {
+            (has_pipefail || !is_before_pipe(request, &pipelines))
                 && failure_fails_script(self.new, program.new.tokens)
         };
         let mut commands = Vec::new();
@@ -145,7 +143,7 @@ impl<'a, 't> Rewrite<'a, 't> {
         }
         // The first command is the job, or keeps it from starting.
         let later = commands.into_iter().skip(1);
-        let requests = later.filter(|(program, it)| is_request(it) && begins_to_count(program, it));
+        let requests = later.filter(|(program, it)| is_request(it) && counts(program, it));
         Vec::from_iter(requests.map(|(_, request)| request))
     }
 
