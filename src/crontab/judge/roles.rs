@@ -1,9 +1,8 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
 
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::command::{is_built_in, is_preparation};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among};
+use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
 
 /// Programs whose status 1 is an answer, and no failure.

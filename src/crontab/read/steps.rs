@@ -200,8 +200,40 @@ impl ShellStep {
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
 pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
-    collect(tokens, 0, &mut steps);
+    collect(tokens, Captures::Skip, 0, &mut steps);
     steps
+}
+
+/// Returns the same with the steps of each [`captured`] command. The conversion has to do without
+/// those, because its choices must stay those of earlier versions.
+pub(in crate::crontab) fn steps_with_captured(tokens: &[ShellToken]) -> Vec<ShellStep> {
+    let mut steps = Vec::new();
+    collect(tokens, Captures::Follow, 0, &mut steps);
+    steps
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Captures {
+    Skip,
+    Follow,
+}
+
+/// Returns COMMAND if these words are `NAME=$(COMMAND 2>&1)` and nothing else. That keeps all output
+/// of a job for a report, whereas other substitutions only compute a value.
+pub(in crate::crontab) fn captured(words: &[ShellToken]) -> Option<&str> {
+    let [word] = words else { return None };
+    let (_, rest) = word.text.split_once("=$(")?;
+    rest.strip_suffix("2>&1)").filter(|_| word.is_assignment())
+}
+
+/// Returns the tokens of a captured command, behind the `reserved` words such as `if` that precede it.
+fn captured_tokens(reserved: &[ShellToken], words: &[ShellToken]) -> Option<Vec<ShellToken>> {
+    let mut tokens = shell::tokens(captured(words)?)?;
+    // Their own spans count from the bracket, and would point at other commands.
+    for token in &mut tokens {
+        token.span = words[0].span.clone();
+    }
+    Some([reserved, &tokens].concat())
 }
 
 /// A command of the form `SHELL OPTIONS -c SCRIPT`.
@@ -307,13 +339,14 @@ pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
     files
 }
 
-fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
+fn collect(tokens: &[ShellToken], captures: Captures, depth: usize, steps: &mut Vec<ShellStep>) {
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
         let (reserved, words) = split_reserved(&words);
+        let captured = captured_tokens(reserved, words).filter(|_| captures == Captures::Follow);
         let words = without_launchers(words);
-        match script_of(words) {
-            Some(script) if depth < DEPTH_MAX => collect(&script, depth + 1, steps),
+        match captured.or_else(|| script_of(words)) {
+            Some(script) if depth < DEPTH_MAX => collect(&script, captures, depth + 1, steps),
             _ if words.is_empty() => {}
             _ => steps.push(ShellStep {
                 words: words.to_vec(),

@@ -4,9 +4,8 @@ use super::dry_run::{Rounds, failure_counts};
 use super::settled::ignores_failure_at;
 use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, is_test, reports};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among};
+use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
 use crate::crontab::read::syntax::AndOr;
 
 /// Returns whether a command is an `if`, or a loop that may give up, whose condition is the job. Nothing but

@@ -10,8 +10,7 @@ use super::trap::Trap;
 use super::unclear::may_do_work;
 use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::{Role, is_test};
-use crate::crontab::read::captures::steps_with_captured;
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.

@@ -5,8 +5,8 @@ use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::settled::ignores_failure_at;
 use super::work::is_own_program;
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{ShellToken, substitutions};
+use crate::crontab::read::steps::steps_with_captured;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with very many must not be tried to its end.

@@ -20,7 +20,11 @@ pub(super) fn can_replace_pings(parts: &Parts<'_, '_>, before: &[AndOr<'_>], she
     let commands = Vec::from_iter(commands.filter(|command| !command.is_empty()));
     let has_moved = commands.iter().any(|command| command[0].text == "cd");
     let is_of_sh = is_among("dash sh", shell);
-    let mut arguments = parts.pings.iter().flat_map(|ping| &ping.tokens[1..]);
+    // In `NAME=$(curl URL 2>&1)`, the first word has the arguments.
+    let mut arguments = parts.pings.iter().flat_map(|ping| match ping.tokens {
+        [program, arguments @ ..] if !program.is_assignment() => arguments,
+        words => words,
+    });
     !commands.iter().any(|command| may_set_variables(command))
         && !arguments
             .any(|it| (has_moved && may_use_directory(it)) || (!is_of_sh && may_need_bash(it)))

@@ -7,10 +7,9 @@ use super::dry_run::{Rounds, failure_counts};
 use super::main_program::innermost_pipelines;
 use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, names_file};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
-use crate::crontab::read::steps::{ShellStep, is_among, shell_call};
+use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps_with_captured};
 use crate::crontab::read::syntax::{self, AndOr, Pipeline, span_of};
 
 /// After other work, most requests may be pings, even if they send a log or save the answer. A ping

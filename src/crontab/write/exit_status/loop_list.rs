@@ -3,9 +3,8 @@
 use super::exit::is_exit;
 use super::variables::{assigned_name, uses_variable};
 use crate::crontab::judge::roles::{Role, is_test, role_of_step};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 
 /// The options of a shell that decide whether a failure ends its script.
 #[derive(Clone, Copy)]

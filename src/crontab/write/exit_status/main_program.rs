@@ -2,8 +2,8 @@
 
 use super::work::does_work;
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::TokenKind;
+use crate::crontab::read::steps::steps_with_captured;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 pub(super) fn is_work(command: &AndOr<'_>) -> bool {

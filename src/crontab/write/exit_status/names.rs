@@ -3,9 +3,8 @@
 use super::main_program::position_of_work;
 use super::work::{does_work, role_without_condition};
 use crate::crontab::judge::roles::{Role, position_of_job, role_of_step};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
 
 pub(super) fn name_of_work(and_or: &AndOr<'_>) -> String {

@@ -3,10 +3,9 @@
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::roles::FILTERS;
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, is_among};
+use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
 use crate::crontab::read::syntax;
 
 /// The shells that are certain to have it.

@@ -9,9 +9,8 @@ use super::main_program::{
     reads_status,
 };
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::split_reserved;
+use crate::crontab::read::steps::{split_reserved, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// Splits a list after each `exit` that settles the status of what precedes it, if more work follows. The one

@@ -1,9 +1,8 @@
 //! Tells a job that the shell reads with `.` or `source` from a file of settings.
 
 use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step, writes_file};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among, split_reserved};
+use crate::crontab::read::steps::{ShellStep, is_among, split_reserved, steps_with_captured};
 
 /// Returns the position of the `.` or `source` that reads the job, if one does.
 pub(super) fn position_of_sourced_job(tokens: &[ShellToken]) -> Option<usize> {

@@ -3,9 +3,8 @@
 
 use super::main_program::reads_status;
 use crate::crontab::judge::roles::{Parts, Role, is_test, names_file, reports, role_of_step};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{ShellToken, substitutions};
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Pipeline};
 
 /// Returns whether what fails before a `||` may be only a check.

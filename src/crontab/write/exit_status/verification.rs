@@ -10,7 +10,7 @@ use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
 use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::captures::steps_with_captured;
+use crate::crontab::read::steps::steps_with_captured;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.

@@ -1,8 +1,7 @@
 //! Whether a step does work of its own, even if it is the condition of an `if`.
 
 use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
-use crate::crontab::read::captures::steps_with_captured;
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 use crate::crontab::read::syntax::Pipeline;
 
 pub(super) fn may_be_job(step: &ShellStep) -> bool {

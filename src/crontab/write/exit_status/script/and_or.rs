@@ -11,9 +11,8 @@ use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell;
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {

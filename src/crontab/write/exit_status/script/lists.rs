@@ -14,9 +14,8 @@ use super::super::unclear::{
     is_clearly_the_job, is_conditional, single_out_status, tests_before_program,
 };
 use super::{Position, Script};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::steps::{ShellStep, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {

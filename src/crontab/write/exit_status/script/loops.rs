@@ -15,9 +15,8 @@ use super::super::settled::{
 };
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, is_among};
+use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Command, span_of};
 
 /// The variable that keeps the status of a failed round.

@@ -5,8 +5,7 @@ use super::super::names::{first_program, main_program, name_of_last_status};
 use super::super::pipefail::program_that_would_fail;
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports, value_of_option};
-use crate::crontab::read::captures::steps_with_captured;
-use crate::crontab::read::steps::{ShellStep, shell_call};
+use crate::crontab::read::steps::{ShellStep, shell_call, steps_with_captured};
 use crate::crontab::read::syntax::{Command, CommandKind, Pipeline, span_of};
 
 impl Script<'_, '_> {

@@ -13,10 +13,11 @@ use super::super::settled::ignores_failure_at;
 use super::super::sourced::position_of_sourced_job;
 use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script};
-use crate::crontab::read::captures::{captured, steps_with_captured};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{ShellCall, ShellStep, shell_call, steps};
+use crate::crontab::read::steps::{
+    ShellCall, ShellStep, captured, shell_call, steps, steps_with_captured,
+};
 use crate::crontab::read::syntax;
 
 /// How deeply scripts within scripts are followed.
@@ -140,9 +141,8 @@ impl<'s, 'a> Script<'s, 'a> {
     fn look_into_captures(&mut self) {
         let pipelines = innermost_pipelines(self.commands);
         for command in pipelines.iter().flat_map(|it| &it.commands) {
-            if let [word] = command.tokens
-                && let Some(text) = captured(word)
-                && !ignores_failure_at(self.commands, word.span.start)
+            if let Some(text) = captured(command.tokens)
+                && !ignores_failure_at(self.commands, command.tokens[0].span.start)
             {
                 self.without_entry(|script| script.captured_script(text));
             }

@@ -8,9 +8,8 @@ use super::super::comparison::result_of_comparison;
 use super::super::values::expression_in;
 use super::{Flow, Leave, Shell};
 use crate::crontab::judge::roles::{is_test, sends_message};
-use crate::crontab::read::captures::steps_with_captured;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, shell_call, steps};
+use crate::crontab::read::steps::{ShellStep, shell_call, steps, steps_with_captured};
 
 impl Shell {
     /// As in `(( s == 0 ))` and `let n++`.
