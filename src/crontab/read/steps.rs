@@ -218,12 +218,18 @@ enum Captures {
     Follow,
 }
 
-/// Returns COMMAND if these words are `NAME=$(COMMAND 2>&1)` and nothing else. That keeps all output
-/// of a job for a report, whereas other substitutions only compute a value.
+/// Returns COMMAND if these words are `NAME=$(COMMAND)` and nothing else, and its last pipeline has
+/// `2>&1`. That keeps a job's errors for a report, whereas other substitutions only compute a value.
 pub(in crate::crontab) fn captured(words: &[ShellToken]) -> Option<&str> {
     let [word] = words else { return None };
-    let (_, rest) = word.text.split_once("=$(")?;
-    rest.strip_suffix("2>&1)").filter(|_| word.is_assignment())
+    let (_, value) = word.text.split_once('=')?;
+    let between = |start, end| value.strip_prefix(start)?.strip_suffix(end);
+    let command = between("$(", ")").or_else(|| between("`", "`"))?;
+    let (_, rest) = command.rsplit_once("2>&1")?;
+    // As in `ok=$(CHECK >/dev/null 2>&1 && echo yes)`.
+    let goes_on = [";", "&&", "||"].iter().any(|it| rest.contains(it));
+    let is_expanded = word.kind == TokenKind::Expanded;
+    (word.is_assignment() && is_expanded && !goes_on).then_some(command)
 }
 
 /// Returns the tokens of a captured command, behind the `reserved` words such as `if` that precede it.

@@ -72,6 +72,7 @@ const REPLACEMENTS: &str = r#"
     curl u/start && JOB; curl u/$?     => -- /bin/sh -c '{ curl u/start || true; } && JOB; s=$?; curl u/$s; exit $s'
     m=$(JOB 2>&1); curl -d "$m" u/$?   => -- /bin/sh -c 'm=$(JOB 2>&1); s=$?; curl -d "$m" u/$s; exit $s'
     m="$(JOB 2>&1)" || echo "$m"       => -- /bin/sh -c 'm="$(JOB 2>&1)" || { s=$?; echo "$m"; exit $s; }'
+    m=$(curl v 2>&1) && JOB $m && curl u => -- /bin/sh -c 'm=$(curl v 2>&1) && JOB $m && { curl u || true; }'
     m=$(JOB 2>&1) && curl -d "$m" u    => -- /bin/sh -c 'm=$(JOB 2>&1) && { curl -d "$m" u || true; }'
     JOB >log; grep -q OK log           => -- /bin/sh -c 'JOB >log; s=$?; grep -q OK log || s=$?; exit $s'
     JOB; echo $?; cmp a b              => -- /bin/sh -c 'JOB; s=$?; echo $s; cmp a b || s=$?; exit $s'

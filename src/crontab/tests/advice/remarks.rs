@@ -723,7 +723,13 @@ fn a_command_whose_output_is_kept_in_a_variable_is_judged_like_any_other() {
         JOB && m=$(curl -f https://a/x.php 2>&1)           => has to stay where it is
         JOB && m=$(curl -f https://a/x.php 2>&1) || exit 1 => has to stay where it is
         JOB && m=$(curl u 2>&1)                            => if curl is only a ping
-        m=$(curl u/go 2>&1) && JOB && wget -qO- u          => if curl and wget are only pings
+        m=$( JOB 2>&1 ) || echo "$m"                       => if job fails
+        m=`JOB 2>&1` || echo "$m"                          => if job fails
+        m=$(JOB 2>&1 >/dev/null) || echo "$m"              => if job fails
+        m=$(JOB 2>&1 | tail) || { echo "$m"; exit 1; }     => status of tail, not of job
+        ok=$(/opt/check >/dev/null 2>&1 && echo y); JOB $ok =>
+        s=$(JOB >/dev/null 2>&1; echo $?); curl u; exit $s =>
+        v=$(java -version 2>&1 | head -1); JOB "$v"        =>
         for d in a b; do m=$(JOB $d 2>&1) || echo "$m"; done => if job fails
         if [ -d a ]; then m=$(JOB 2>&1) || echo "$m"; fi   => if job fails
         m=$( (JOB | gzip >f) 2>&1); curl -d "$m" u/$?      => into a script

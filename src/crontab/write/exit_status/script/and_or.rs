@@ -12,7 +12,7 @@ use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
 use crate::crontab::read::shell;
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, captured, steps_with_captured};
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {
@@ -45,7 +45,9 @@ impl Script<'_, '_> {
     /// so it is taken for a ping only if another one follows the job.
     fn ping_before_job(&mut self, work: &[Pipeline<'_>]) {
         let [first, .., last] = work else { return };
-        if !first.is_ping() || may_do_work(&work[..1]) {
+        // The job may need an answer that is kept in a variable.
+        let keeps_answer = captured(first.tokens).is_some();
+        if !first.is_ping() || keeps_answer || may_do_work(&work[..1]) {
             return;
         }
         let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();

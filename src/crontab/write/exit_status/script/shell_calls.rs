@@ -4,7 +4,7 @@ use super::super::cause::{Cause, Obstacle};
 use super::super::conditions::{report_within, reports_on_job};
 use super::super::context::Context;
 use super::super::counted_ping::{CountedPing, counted_ping};
-use super::super::dry_run::is_lost_in_trap;
+use super::super::dry_run::{failure_fails_script, is_lost_in_trap};
 use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_failure};
 use super::super::main_program::innermost_pipelines;
 use super::super::names::{first_program, main_program};
@@ -22,6 +22,9 @@ use crate::crontab::read::syntax;
 
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
+
+/// Each captured command takes dry runs of its own, so a script with very many must not be tried to its end.
+const CAPTURES_MAX: usize = 8;
 
 impl<'s, 'a> Script<'s, 'a> {
     /// Returns the words to write in place of those that dblock runs. They are a script only if
@@ -139,11 +142,13 @@ impl<'s, 'a> Script<'s, 'a> {
 
     /// Looks for a wrong status within each `NAME=$(COMMAND 2>&1)`, which the other rules take for one program.
     fn look_into_captures(&mut self) {
-        let pipelines = innermost_pipelines(self.commands);
-        for command in pipelines.iter().flat_map(|it| &it.commands) {
-            if let Some(text) = captured(command.tokens)
-                && !ignores_failure_at(self.commands, command.tokens[0].span.start)
-            {
+        let pipelines = innermost_pipelines(self.commands).into_iter();
+        let captures = pipelines.filter_map(|it| Some((it, captured(it.commands[0].tokens)?)));
+        for (pipeline, text) in captures.take(CAPTURES_MAX) {
+            // A new entry may make the status of the assignment count.
+            let may_count = self.context.cause.is_some()
+                || failure_fails_script(self.commands, pipeline.tokens);
+            if may_count && !ignores_failure_at(self.commands, pipeline.tokens[0].span.start) {
                 self.without_entry(|script| script.captured_script(text));
             }
         }
