@@ -2,7 +2,7 @@
 
 use crate::crontab::read::command::{is_built_in, is_preparation};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
 
 /// Programs whose status 1 is an answer, and no failure.
@@ -34,7 +34,7 @@ impl Command<'_> {
             }
             CommandKind::Simple | CommandKind::Compound(_) => {
                 let writes_file = writes_file(self.tokens);
-                let steps = steps_with_captured(self.tokens);
+                let steps = all_steps(self.tokens);
                 let role = highest(steps.iter().map(|step| role_of_step(step, writes_file)));
                 // A loop that is left early may only wait for something.
                 if steps.iter().any(|step| step.is_one_of("break")) {
@@ -60,12 +60,12 @@ impl Pipeline<'_> {
     }
 
     pub(in crate::crontab) fn has_test(&self) -> bool {
-        steps_with_captured(self.tokens).iter().any(is_test)
+        all_steps(self.tokens).iter().any(is_test)
     }
 
     /// Returns whether it is one of these commands, and nothing else.
     pub(in crate::crontab) fn is_only(&self, programs: &str) -> bool {
-        matches!(&steps_with_captured(self.tokens)[..], [step] if step.is_one_of(programs))
+        matches!(&all_steps(self.tokens)[..], [step] if step.is_one_of(programs))
     }
 
     /// Returns whether it is a ping, or only prints something.

@@ -206,7 +206,7 @@ pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
 
 /// Returns the same with the steps of each [`captured`] command. The conversion has to do without
 /// those, because its choices must stay those of earlier versions.
-pub(in crate::crontab) fn steps_with_captured(tokens: &[ShellToken]) -> Vec<ShellStep> {
+pub(in crate::crontab) fn all_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
     collect(tokens, Captures::Follow, 0, &mut steps);
     steps

@@ -5,13 +5,13 @@ use super::settled::ignores_failure_at;
 use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, is_test, reports};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among};
 use crate::crontab::read::syntax::AndOr;
 
 /// Returns whether a command is an `if`, or a loop that may give up, whose condition is the job. Nothing but
 /// messages and pauses depend on that.
 pub(super) fn reports_on_job(command: &[ShellToken]) -> bool {
-    let steps = steps_with_captured(command);
+    let steps = all_steps(command);
     let Some((condition, rest)) = steps.split_first() else {
         return false;
     };
@@ -55,7 +55,7 @@ fn reports_in(script: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
             branch_for_failure(command)
         } else {
             // Beside other work, the condition may be a check.
-            Some(command).filter(|_| !steps_with_captured(before).iter().any(may_be_job))
+            Some(command).filter(|_| !all_steps(before).iter().any(may_be_job))
         }
     });
     conditions.filter(|command| reports_on_job(command))
@@ -64,7 +64,7 @@ fn reports_in(script: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
 /// Returns the beginning of `if ! JOB; then …` with its first branch, unless that skips the rest of a round.
 fn branch_for_failure(command: &[ShellToken]) -> Option<&[ShellToken]> {
     let end = (command.iter()).position(|word| is_among("elif else fi", &word.text))?;
-    let is_guard = steps_with_captured(&command[..end])
+    let is_guard = all_steps(&command[..end])
         .iter()
         .any(|step| step.is_one_of("break continue"));
     (!is_guard).then_some(&command[..end])

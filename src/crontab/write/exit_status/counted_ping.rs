@@ -10,7 +10,7 @@ use super::trap::Trap;
 use super::unclear::may_do_work;
 use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::{Role, is_test};
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each job and each ping takes dry runs of its own, so a script with very many must not be tried to its end.
@@ -42,9 +42,7 @@ impl Ping<'_, '_> {
 /// `JOB || exit; curl URL` and `set -e; trap 'curl URL/$?' EXIT; JOB`.
 pub(super) fn counted_ping(script: &[AndOr<'_>], has_pipefail: bool) -> Option<CountedPing> {
     let mut pipelines = innermost_pipelines(script);
-    let steps = pipelines
-        .iter()
-        .flat_map(|it| steps_with_captured(it.tokens));
+    let steps = pipelines.iter().flat_map(|it| all_steps(it.tokens));
     let traps = Vec::from_iter(steps.filter_map(|step| Trap::set_by(&step)));
     // Only the dry run knows whether `set -e` is still on when a trap runs.
     let handlers = Vec::from_iter(traps.iter().map(|trap| trap.commands(true)));
@@ -94,7 +92,7 @@ fn handles_ping_alone(command: &AndOr<'_>, ping: &Ping<'_, '_>, all: &[&Pipeline
     before.contains(&ping.start())
         && tried.all(|it| {
             request_of_ping(it).is_some()
-                || !(is_likely_job(it) || steps_with_captured(it.tokens).iter().any(may_fail_too))
+                || !(is_likely_job(it) || all_steps(it.tokens).iter().any(may_fail_too))
         })
 }
 
@@ -134,10 +132,7 @@ fn request_of_ping<'a, 't>(pipeline: &'a Pipeline<'t>) -> Option<&'a Command<'t>
         at > 0 && step.is_one_of("curl") && step.arguments().any(|it| it.ends_with("@-"))
     };
     let is_ping = matches!(request.kind, CommandKind::Simple)
-        && (request.role() == Role::Ping
-            || steps_with_captured(request.tokens)
-                .iter()
-                .any(posts_message))
+        && (request.role() == Role::Ping || all_steps(request.tokens).iter().any(posts_message))
         && (Role::Ping..Role::Job).contains(&pipeline.role());
     is_ping.then_some(request)
 }
@@ -149,7 +144,7 @@ fn job_among(pipelines: &[&Pipeline<'_>], script: &[AndOr<'_>]) -> Option<usize>
     };
     let all = innermost_pipelines(script).into_iter();
     let (likely, mut others): (Vec<_>, Vec<_>) = all.partition(|it| is_likely_job(it));
-    others.retain(|it| steps_with_captured(it.tokens).iter().any(does_work));
+    others.retain(|it| all_steps(it.tokens).iter().any(does_work));
     // In `docker start db && curl URL/health && JOB`, the first program only prepares for the job.
     let jobs = [likely, others].into_iter().find_map(|mut programs| {
         programs.truncate(JOBS_MAX);

@@ -6,7 +6,7 @@ use super::settled::ignores_failure_at;
 use super::work::is_own_program;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, substitutions};
-use crate::crontab::read::steps::steps_with_captured;
+use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with very many must not be tried to its end.
@@ -68,6 +68,6 @@ fn has_status_from_elsewhere(command: &AndOr<'_>) -> bool {
 }
 
 fn words(pipeline: &Pipeline<'_>) -> Vec<String> {
-    let steps = steps_with_captured(pipeline.tokens).into_iter();
+    let steps = all_steps(pipeline.tokens).into_iter();
     Vec::from_iter(steps.flat_map(|step| step.words).map(|word| word.text))
 }

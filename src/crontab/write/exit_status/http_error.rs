@@ -9,7 +9,7 @@ use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::{Role, names_file};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
-use crate::crontab::read::steps::{ShellStep, is_among, shell_call, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among, shell_call};
 use crate::crontab::read::syntax::{self, AndOr, Pipeline, span_of};
 
 /// After other work, most requests may be pings, even if they send a log or save the answer. A ping
@@ -20,12 +20,8 @@ pub(super) fn hidden_http_error(command: &[ShellToken]) -> Option<Cause> {
     let tokens = script.as_deref().unwrap_or(command);
     // As in `output=$(JOB); curl -d "$output" URL`.
     let mut substituted = tokens.iter().flat_map(|word| substitutions(&word.text));
-    let may_follow_job =
-        substituted.any(|inner| steps_with_captured(&inner).iter().any(may_be_job));
-    let (mut list, steps) = (
-        syntax::parse(tokens).unwrap_or_default(),
-        steps_with_captured(tokens),
-    );
+    let may_follow_job = substituted.any(|inner| all_steps(&inner).iter().any(may_be_job));
+    let (mut list, steps) = (syntax::parse(tokens).unwrap_or_default(), all_steps(tokens));
     mark_errexit(&mut list, call.is_some_and(|it| it.has_errexit()));
     (0..steps.len()).find_map(|at| {
         let is_declared = steps

@@ -4,7 +4,7 @@ use super::exit::is_exit;
 use super::variables::{assigned_name, uses_variable};
 use crate::crontab::judge::roles::{Role, is_test, role_of_step};
 use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps};
 
 /// The options of a shell that decide whether a failure ends its script.
 #[derive(Clone, Copy)]
@@ -55,7 +55,7 @@ fn substituted_steps(word: &ShellToken) -> Vec<ShellStep> {
         TokenKind::Expanded => Vec::from_iter(
             substitutions(&word.text)
                 .iter()
-                .flat_map(|it| steps_with_captured(it)),
+                .flat_map(|it| all_steps(it)),
         ),
         _ => Vec::new(),
     }
@@ -68,7 +68,7 @@ fn stops_at_failure(assignment: &ShellToken, rest: &[ShellToken], options: Shell
     // At the end of a pipe, grep fails if it gets nothing.
     let has_status = !has_pipe || options.has_pipefail || inner.last().is_some_and(is_test);
     let stops = match rest.first() {
-        Some(next) if next.is(&["||"]) => steps_with_captured(rest).iter().any(is_exit),
+        Some(next) if next.is(&["||"]) => all_steps(rest).iter().any(is_exit),
         Some(next) if next.is(&["&&"]) => true,
         _ => options.has_errexit,
     };
@@ -79,6 +79,5 @@ fn stops_at_failure(assignment: &ShellToken, rest: &[ShellToken], options: Shell
 fn is_tested_in(script: &[ShellToken], name: &str) -> bool {
     let tests_it =
         |step: &ShellStep| is_test(step) && step.words.iter().any(|it| uses_variable(it, name));
-    steps_with_captured(script).iter().any(tests_it)
-        || script.iter().any(|it| it.text.contains("$?"))
+    all_steps(script).iter().any(tests_it) || script.iter().any(|it| it.text.contains("$?"))
 }

@@ -3,11 +3,11 @@
 use super::work::does_work;
 use crate::crontab::judge::roles::{Role, position_of_job, reports};
 use crate::crontab::read::shell::TokenKind;
-use crate::crontab::read::steps::steps_with_captured;
+use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 pub(super) fn is_work(command: &AndOr<'_>) -> bool {
-    command.role() > Role::Ping && !steps_with_captured(command.tokens).iter().all(reports)
+    command.role() > Role::Ping && !all_steps(command.tokens).iter().all(reports)
 }
 
 /// Returns the position of the main program, unless the list only sends messages.
@@ -46,7 +46,7 @@ pub(super) fn main_command_of_group<'a, 't>(group: &'a Pipeline<'t>) -> Option<&
 /// Returns the innermost pipelines of a list that do work, even those that are conditions.
 pub(super) fn pipelines_with_work<'a, 't>(list: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
     let mut pipelines = innermost_pipelines(list);
-    pipelines.retain(|pipeline| steps_with_captured(pipeline.tokens).iter().any(does_work));
+    pipelines.retain(|pipeline| all_steps(pipeline.tokens).iter().any(does_work));
     pipelines
 }
 

@@ -4,7 +4,7 @@ use super::main_program::position_of_work;
 use super::work::{does_work, role_without_condition};
 use crate::crontab::judge::roles::{Role, position_of_job, role_of_step};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind};
 
 pub(super) fn name_of_work(and_or: &AndOr<'_>) -> String {
@@ -32,11 +32,11 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
 fn likeliest_job(tokens: &[ShellToken]) -> String {
     let rank = |step: &&ShellStep| (does_work(step), role_without_condition(step));
     // Of equal ones, `max_by_key` takes the last.
-    name_of(steps_with_captured(tokens).iter().rev().max_by_key(rank))
+    name_of(all_steps(tokens).iter().rev().max_by_key(rank))
 }
 
 pub(super) fn first_program(tokens: &[ShellToken]) -> String {
-    name_of(steps_with_captured(tokens).first())
+    name_of(all_steps(tokens).first())
 }
 
 /// Returns the program whose status these steps end with. A bare `exit` only passes that on.
@@ -48,7 +48,7 @@ pub(super) fn name_of_last_status(steps: &[ShellStep]) -> String {
 /// script has several times is numbered.
 pub(super) fn names_of_work(part: &[ShellToken], script: &[ShellToken]) -> Vec<String> {
     const ORDINALS: [&str; 4] = ["first", "second", "third", "fourth"];
-    let (part, all) = (steps_with_captured(part), steps_with_captured(script));
+    let (part, all) = (all_steps(part), all_steps(script));
     let work = (part.iter()).filter(|step| role_of_step(step, false) > Role::Incidental);
     Vec::from_iter(work.map(|step| {
         let name = name_of(Some(step));

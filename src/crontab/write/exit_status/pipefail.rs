@@ -5,7 +5,7 @@ use crate::crontab::host::CronHost;
 use crate::crontab::judge::roles::FILTERS;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among};
 use crate::crontab::read::syntax;
 
 /// The shells that are certain to have it.
@@ -33,12 +33,12 @@ pub(super) fn program_that_would_fail(script: &str) -> Option<String> {
     let assignments = tokens.iter().filter(|word| word.is_assignment());
     let inner = assignments
         .flat_map(|word| shell::substitutions(&word.text))
-        .flat_map(|it| steps_with_captured(&it));
+        .flat_map(|it| all_steps(&it));
     let list = syntax::parse(&tokens).unwrap_or_default();
     let pipelines = list.iter().flat_map(|it| &it.pipelines);
     // The option changes nothing for a program that stands alone.
     let affected = pipelines
-        .map(|it| steps_with_captured(it.tokens))
+        .map(|it| all_steps(it.tokens))
         .filter(|steps| steps.len() > 1);
     let culprit = affected.flatten().chain(inner).find(would_fail)?;
     Some(culprit.program().to_owned())

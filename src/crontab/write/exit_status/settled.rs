@@ -10,7 +10,7 @@ use super::main_program::{
 };
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{split_reserved, steps_with_captured};
+use crate::crontab::read::steps::{all_steps, split_reserved};
 use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 /// Splits a list after each `exit` that settles the status of what precedes it, if more work follows. The one
@@ -53,7 +53,7 @@ fn pipeline_exits(pipeline: &Pipeline<'_>) -> bool {
         CommandKind::Simple => command.tokens[0].text == "exit",
         CommandKind::Braces(list) => list.iter().any(exits),
         CommandKind::Subshell(_) => false,
-        CommandKind::Compound(_) => steps_with_captured(command.tokens).iter().any(is_exit),
+        CommandKind::Compound(_) => all_steps(command.tokens).iter().any(is_exit),
     }
 }
 
@@ -184,10 +184,6 @@ fn is_only_exit(command: &AndOr<'_>) -> bool {
 
 /// As in `JOB && break`.
 pub(super) fn leaves_after_success(job: &AndOr<'_>) -> bool {
-    let mut work = job
-        .parts()
-        .work
-        .iter()
-        .flat_map(|it| steps_with_captured(it.tokens));
+    let mut work = job.parts().work.iter().flat_map(|it| all_steps(it.tokens));
     work.any(|step| step.is_one_of("break exit"))
 }

@@ -2,7 +2,7 @@
 
 use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step, writes_file};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, is_among, split_reserved, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among, split_reserved};
 
 /// Returns the position of the `.` or `source` that reads the job, if one does.
 pub(super) fn position_of_sourced_job(tokens: &[ShellToken]) -> Option<usize> {
@@ -16,10 +16,7 @@ pub(super) fn position_of_sourced_job(tokens: &[ShellToken]) -> Option<usize> {
         || later
             .iter()
             .all(|it| only_prints(it) || (is_plain_ping(it) && !is_profile(command)))
-        || (has_result(command, later)
-            && later
-                .iter()
-                .all(|it| steps_with_captured(it).iter().all(reports)));
+        || (has_result(command, later) && later.iter().all(|it| all_steps(it).iter().all(reports)));
     let start = before.iter().map(|it| it.len()).sum::<usize>();
     is_job.then(|| start + split_reserved(command).0.len())
 }
@@ -42,7 +39,7 @@ fn only_prints(command: &[ShellToken]) -> bool {
 fn is_plain_ping(command: &[ShellToken]) -> bool {
     let is_ping = |step: &ShellStep| role_of_step(step, writes_file(command)) == Role::Ping;
     let needs_more = |word: &ShellToken| word.has_substitution() || names_file(&word.text);
-    steps_with_captured(command).iter().any(is_ping) && !command.iter().any(needs_more)
+    all_steps(command).iter().any(is_ping) && !command.iter().any(needs_more)
 }
 
 /// People read `.profile` or `.env` before any job, whether it needs that or not.

@@ -4,7 +4,7 @@
 use super::main_program::reads_status;
 use crate::crontab::judge::roles::{Parts, Role, is_test, names_file, reports, role_of_step};
 use crate::crontab::read::shell::{ShellToken, substitutions};
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline};
 
 /// Returns whether what fails before a `||` may be only a check.
@@ -34,13 +34,13 @@ pub(super) fn logs_ping(pipeline: &Pipeline<'_>) -> bool {
 
 /// Returns the user's own program in `find … -exec JOB … \;`. Its status is only a test to find.
 pub(super) fn job_of_find(command: &[ShellToken]) -> Option<ShellStep> {
-    let find = steps_with_captured(command)
+    let find = all_steps(command)
         .pop()
         .filter(|step| step.is_one_of("find"))?;
     let mut words = find.words.iter();
     let start = words.position(|word| word.text.starts_with("-exec"))? + 1;
     let length = words.position(|word| word.text == ";")?;
-    let mut inner = steps_with_captured(&find.words[start..start + length]).into_iter();
+    let mut inner = all_steps(&find.words[start..start + length]).into_iter();
     inner.find(|step| role_of(step) == Role::Job)
 }
 
@@ -50,7 +50,7 @@ pub(super) fn may_do_work(pipelines: &[Pipeline<'_>]) -> bool {
     let sends_output = |word: &str| {
         let mut inner = substitutions(word)
             .into_iter()
-            .flat_map(|it| steps_with_captured(&it));
+            .flat_map(|it| all_steps(&it));
         !is_url(word) && inner.any(|step| role_of(&step) > Role::Incidental)
     };
     let mut requests = steps_of(pipelines).filter(|step| role_of(step) == Role::Ping);
@@ -100,13 +100,11 @@ pub(super) fn single_out_status<'t>(commands: impl Iterator<Item = &'t [ShellTok
 }
 
 pub(super) fn is_conditional(command: &AndOr<'_>) -> bool {
-    steps_with_captured(command.tokens).iter().any(is_test) || command.tokens[0].text == "case"
+    all_steps(command.tokens).iter().any(is_test) || command.tokens[0].text == "case"
 }
 
 fn steps_of<'a>(pipelines: &'a [Pipeline<'_>]) -> impl Iterator<Item = ShellStep> + 'a {
-    pipelines
-        .iter()
-        .flat_map(|it| steps_with_captured(it.tokens))
+    pipelines.iter().flat_map(|it| all_steps(it.tokens))
 }
 
 fn role_of(step: &ShellStep) -> Role {

@@ -10,7 +10,7 @@ use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
 use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::steps::steps_with_captured;
+use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.
@@ -64,7 +64,7 @@ impl<'a, 't> Rewrite<'a, 't> {
         }
         let skips_commands = programs.iter().any(|it| self.hidden_failure_skips_more(it));
         let counted_requests = self.requests_that_count(&programs);
-        programs.retain(|it| steps_with_captured(it.old.tokens).iter().any(does_work));
+        programs.retain(|it| all_steps(it.old.tokens).iter().any(does_work));
         let hidden = self.hidden_programs(&programs)?;
         match self.ping_that_counts() {
             Some(ping) => Err(Obstacle::PingWouldCount { ping }),
@@ -177,5 +177,5 @@ fn lacks_any(mut new: Vec<(usize, String)>, old: &[(usize, String)]) -> bool {
 
 fn is_request(command: &Command<'_>) -> bool {
     matches!(command.kind, CommandKind::Simple)
-        && matches!(&steps_with_captured(command.tokens)[..], [only] if only.is_one_of("curl wget"))
+        && matches!(&all_steps(command.tokens)[..], [only] if only.is_one_of("curl wget"))
 }

@@ -1,7 +1,7 @@
 //! Whether a step does work of its own, even if it is the condition of an `if`.
 
 use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::Pipeline;
 
 pub(super) fn may_be_job(step: &ShellStep) -> bool {
@@ -20,8 +20,7 @@ pub(super) fn role_without_condition(step: &ShellStep) -> Role {
 }
 
 pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
-    (steps_with_captured(pipeline.tokens).iter())
-        .any(|step| role_without_condition(step) == Role::Job)
+    (all_steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
 }
 
 pub(super) fn is_likely_job(pipeline: &Pipeline<'_>) -> bool {

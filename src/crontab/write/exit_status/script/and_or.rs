@@ -12,7 +12,7 @@ use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
 use crate::crontab::read::shell;
-use crate::crontab::read::steps::{ShellStep, captured, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, captured};
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {
@@ -52,7 +52,7 @@ impl Script<'_, '_> {
         }
         let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();
         let is_ping = |step: &ShellStep| role_of_step(step, false) == Role::Ping;
-        if last.role() > Role::Ping && steps_with_captured(&rest).iter().any(is_ping) {
+        if last.role() > Role::Ping && all_steps(&rest).iter().any(is_ping) {
             self.stop_counting(first.tokens);
             self.ignore_failure(span_of(first.tokens));
         }
@@ -106,22 +106,12 @@ impl Script<'_, '_> {
         let (Some(first), Some(last)) = (parts.handlers.first(), parts.handlers.last()) else {
             return;
         };
-        let work = Vec::from_iter(
-            parts
-                .work
-                .iter()
-                .flat_map(|it| steps_with_captured(it.tokens)),
-        );
+        let work = Vec::from_iter(parts.work.iter().flat_map(|it| all_steps(it.tokens)));
         let words = |step: &ShellStep| Vec::from_iter(step.words.iter().map(|it| it.text.clone()));
         // Of equal ones, `max_by_key` takes the last.
         let main = work.iter().rev().max_by_key(|it| role_of_step(it, false));
         let main_words = main.map(words);
-        let handling = Vec::from_iter(
-            parts
-                .handlers
-                .iter()
-                .flat_map(|it| steps_with_captured(it.tokens)),
-        );
+        let handling = Vec::from_iter(parts.handlers.iter().flat_map(|it| all_steps(it.tokens)));
         let fails = |step: &ShellStep| step.is_one_of("false") || is_exit_with_chosen_status(step);
         let is_retry = |step: &ShellStep| Some(words(step)) == main_words;
         // As in `rsync … || [ $? = 24 ]`.
@@ -134,7 +124,7 @@ impl Script<'_, '_> {
             || is_kept
             || handling.first().is_some_and(is_exit)
             || handling.iter().any(fails)
-            || steps_with_captured(last.tokens).iter().any(is_retry)
+            || all_steps(last.tokens).iter().any(is_retry)
         {
             return;
         }

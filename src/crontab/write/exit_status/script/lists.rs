@@ -15,7 +15,7 @@ use super::super::unclear::{
 };
 use super::{Position, Script};
 use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 impl Script<'_, '_> {
@@ -76,7 +76,7 @@ impl Script<'_, '_> {
         self.and_or(job, before, Position::Within);
         let name = name_of_work(job);
         let cause = if !errexit_stops_at(job) && !is_settled {
-            let steps = Vec::from_iter(list.iter().flat_map(|it| steps_with_captured(it.tokens)));
+            let steps = Vec::from_iter(list.iter().flat_map(|it| all_steps(it.tokens)));
             let by = match last.ampersand {
                 Some(_) => "the shell".to_owned(),
                 None => name_of_last_status(&steps),
@@ -142,11 +142,7 @@ impl Script<'_, '_> {
         let waits_for_pid = |step: ShellStep| step.is_one_of("wait") && step.words.len() > 1;
         let is_hidden =
             |it: &Pipeline<'_>| effect_of_failure(self.commands, it.tokens) == Effect::Hidden;
-        (self
-            .commands
-            .iter()
-            .flat_map(|it| steps_with_captured(it.tokens)))
-        .any(waits_for_pid)
+        (self.commands.iter().flat_map(|it| all_steps(it.tokens))).any(waits_for_pid)
             && !main_pipeline(job).is_some_and(is_hidden)
     }
 

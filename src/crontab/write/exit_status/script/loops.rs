@@ -16,7 +16,7 @@ use super::super::settled::{
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports};
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, is_among, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among};
 use crate::crontab::read::syntax::{AndOr, Command, span_of};
 
 /// The variable that keeps the status of a failed round.
@@ -28,7 +28,7 @@ pub(super) fn is_loop(command: &Command<'_>) -> bool {
 
 impl Script<'_, '_> {
     pub(super) fn walk_loop(&mut self, command: &Command<'_>, body: &[AndOr<'_>]) {
-        let script = steps_with_captured(&shell::tokens(self.text).unwrap_or_default());
+        let script = all_steps(&shell::tokens(self.text).unwrap_or_default());
         let request = || {
             position_of_reported_job(body)
                 .filter(|at| body[*at].role() == Role::Ping && has_only_requests(&script))
@@ -42,7 +42,7 @@ impl Script<'_, '_> {
         if leaves_after_success(job) {
             // As in `…; done; exit 1`, or a loop that only waits for something before the job.
             let is_not_the_end = |step: &ShellStep| decides_status(step) || !reports(step);
-            if steps_with_captured(&later).iter().any(is_not_the_end) {
+            if all_steps(&later).iter().any(is_not_the_end) {
                 return self.without_entry(|script| script.work(&job.parts(), Position::Within));
             }
             self.without_entry(|script| script.list(body, Position::Within));

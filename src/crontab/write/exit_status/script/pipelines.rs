@@ -5,7 +5,7 @@ use super::super::names::{first_program, main_program, name_of_last_status};
 use super::super::pipefail::program_that_would_fail;
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports, value_of_option};
-use crate::crontab::read::steps::{ShellStep, shell_call, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, shell_call};
 use crate::crontab::read::syntax::{Command, CommandKind, Pipeline, span_of};
 
 impl Script<'_, '_> {
@@ -52,7 +52,7 @@ impl Script<'_, '_> {
         {
             self.found(Cause::Replaced {
                 job: main_program(hidden),
-                by: name_of_last_status(&steps_with_captured(last.tokens)),
+                by: name_of_last_status(&all_steps(last.tokens)),
             });
             if !self.needs_pipefail
                 && let Some(program) = program_that_would_fail(self.text)
@@ -61,7 +61,7 @@ impl Script<'_, '_> {
                     step.arguments()
                         .any(|word| value_of_option("-q --quiet", word, "").is_some())
                 };
-                let last_counts = (steps_with_captured(last.tokens).iter())
+                let last_counts = (all_steps(last.tokens).iter())
                     .any(|step| !reports(step) || is_silent_test(step));
                 self.give_up(Obstacle::FailsUnderPipefail {
                     program,

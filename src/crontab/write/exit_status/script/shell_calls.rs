@@ -15,9 +15,7 @@ use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{
-    ShellCall, ShellStep, captured, shell_call, steps, steps_with_captured,
-};
+use crate::crontab::read::steps::{ShellCall, ShellStep, all_steps, captured, shell_call, steps};
 use crate::crontab::read::syntax;
 
 /// How deeply scripts within scripts are followed.
@@ -76,11 +74,7 @@ impl<'s, 'a> Script<'s, 'a> {
         }
         // Whoever reads these statuses knows of pipes, and any further command would reset them.
         let reads_pipestatus = text.to_lowercase().contains("pipestatus");
-        if reads_pipestatus
-            && steps_with_captured(&tokens)
-                .iter()
-                .any(|step| step.is_one_of("exit"))
-        {
+        if reads_pipestatus && all_steps(&tokens).iter().any(|step| step.is_one_of("exit")) {
             return;
         }
         if reads_pipestatus {

@@ -9,7 +9,7 @@ use super::super::values::expression_in;
 use super::{Flow, Leave, Shell};
 use crate::crontab::judge::roles::{is_test, sends_message};
 use crate::crontab::read::shell::{ShellToken, TokenKind};
-use crate::crontab::read::steps::{ShellStep, shell_call, steps, steps_with_captured};
+use crate::crontab::read::steps::{ShellStep, all_steps, shell_call, steps};
 
 impl Shell {
     /// As in `(( s == 0 ))` and `let n++`.
@@ -20,7 +20,7 @@ impl Shell {
     }
 
     fn note_call(&mut self, tokens: &[ShellToken]) {
-        let steps = steps_with_captured(tokens);
+        let steps = all_steps(tokens);
         let program = match shell_call(tokens) {
             // All shells have one name, because a new entry may choose another.
             Some(_) => Some("sh".to_owned()),
