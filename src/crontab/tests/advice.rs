@@ -3,6 +3,7 @@
 mod new_entries;
 mod real_shell;
 mod remarks;
+mod requests;
 mod undoing;
 
 use super::*;
@@ -17,6 +18,20 @@ fn advice_for(text: &str) -> Vec<Advice> {
 fn converted_entry(command: &str) -> String {
     let text = format!("0 2 * * * {}", command.replace("JOB", "/opt/job"));
     converted(&text, Some(Format::User)).expect(&text).text
+}
+
+/// Each row has a command, and words of its remark if it is to have one.
+fn assert_remarks(table: &'static str) {
+    for (command, words) in cases(table) {
+        // The comment has host-local jobs converted too.
+        let text = format!(
+            "# dblock: --tries 1\n0 2 * * * {}",
+            command.replace("JOB", "/opt/job")
+        );
+        let text = converted(&text, Some(Format::User)).expect(&text).text;
+        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+    }
 }
 
 #[test]
