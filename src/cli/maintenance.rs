@@ -178,7 +178,8 @@ pub struct ConfigArgs {
 pub enum ConfigCommand {
     /// Show the effective settings and their sources
     ///
-    /// Prints no secrets and connects to no server.
+    /// Connects to no server, and never prints the store's password. In a hook it masks the
+    /// secrets that it recognises: see SECRETS IN A COMMAND in 'man dblock'.
     Show(ConfigShowArgs),
 }
 

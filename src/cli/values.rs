@@ -15,9 +15,14 @@ pub(crate) fn takes_duration(option: &Arg) -> bool {
     has_value_named(option, &DURATION_NAMES)
 }
 
+/// Returns whether the value of an option is a shell command, as that of a hook is.
+pub(crate) fn takes_command(option: &Arg) -> bool {
+    has_value_named(option, &["CMD"])
+}
+
 /// Returns whether the value of an option is a shell command or other free text.
-pub(crate) fn takes_text(option: &Arg) -> bool {
-    has_value_named(option, &["CMD", "TEXT"])
+pub(super) fn takes_text(option: &Arg) -> bool {
+    takes_command(option) || has_value_named(option, &["TEXT"])
 }
 
 fn has_value_named(option: &Arg, wanted: &[&str]) -> bool {

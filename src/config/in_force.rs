@@ -6,10 +6,10 @@ use super::defaults::{RUN, defaults, options};
 use super::environment::preferred_hosts;
 use super::file::ConfigFile;
 use super::{ConfigError, Settings};
-use crate::cli::values::takes_text;
+use crate::cli::values::takes_command;
 use crate::durations::FOREVER;
 use crate::lock::Key;
-use crate::masking::without_likely_passwords;
+use crate::masking::without_passwords;
 use crate::store::{AnyField, Extra, Field};
 
 const DEFAULT: &str = "default";
@@ -46,8 +46,8 @@ pub(crate) fn in_force(
             rows.push(row(name, hosts, "DBLOCK_PREFER"));
         } else if let Some(default) = defaults.iter().find(|default| default.entry.name == name) {
             let mut value = default.entry.text.clone();
-            if takes_text(option) {
-                value = without_likely_passwords(&value);
+            if takes_command(option) {
+                value = without_passwords(&value);
             }
             rows.push(row(name, value, &default.entry.origin));
         } else if let [value] = option.get_default_values() {

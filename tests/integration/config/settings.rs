@@ -242,15 +242,32 @@ fn config_show_masks_the_secrets_in_hooks() {
     let config = store.file("config.toml");
     let text = "[run]\n\
         on-success = 'curl https://hc-ping.com/sesame'\n\
-        on-failure = 'curl -u me:sesame https://a.example/api/push/sesame'\n\
-        on-busy = 'logger -p cron.info busy'\n";
+        on-failure = 'curl -u me:sesame https://a.example/fail?token=sesame'\n";
     fs::write(&config, text).expect("the file can be written");
     for command in ["config show", "config show --json"] {
         let output = configured(&config).args(command.split(' ')).run().code(0);
         let shown = output.text();
         assert!(!shown.contains("sesame"), "{shown}");
         assert!(shown.contains("curl https://hc-ping.com/***"), "{shown}");
-        assert!(shown.contains("logger -p cron.info busy"), "{shown}");
+    }
+}
+
+#[test]
+fn config_show_masks_no_more_than_status_does() {
+    let store = TestStore::embedded();
+    let config = store.file("config.toml");
+    for (name, value) in [
+        ("on-failure", "logger -pcron.err failed"),
+        ("on-busy", "/opt/heartbeat/notify.sh busy"),
+        ("on-lost", "page --token $TOKEN key=$DBLOCK_KEY"),
+        ("note", "rotation of token=billing"),
+    ] {
+        let text = format!("[run]\n{name} = '{value}'\n");
+        fs::write(&config, text).expect("the file can be written");
+        for command in ["config show", "config show --json"] {
+            let output = configured(&config).args(command.split(' ')).run().code(0);
+            assert!(output.text().contains(value), "{}", output.text());
+        }
     }
 }
 
