@@ -212,7 +212,7 @@ pub(in crate::crontab) fn all_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     steps
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Captures {
     Skip,
     Follow,
@@ -349,7 +349,10 @@ fn collect(tokens: &[ShellToken], captures: Captures, depth: usize, steps: &mut 
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
         let (reserved, words) = split_reserved(&words);
-        let captured = captured_tokens(reserved, words).filter(|_| captures == Captures::Follow);
+        let captured = match captures {
+            Captures::Follow => captured_tokens(reserved, words),
+            Captures::Skip => None,
+        };
         let words = without_launchers(words);
         match captured.or_else(|| script_of(words)) {
             Some(script) if depth < DEPTH_MAX => collect(&script, captures, depth + 1, steps),
