@@ -29,6 +29,7 @@ mod run;
 mod since;
 mod store;
 mod stray_word;
+mod unexpanded;
 mod units;
 pub(crate) mod values;
 
@@ -55,6 +56,7 @@ pub(crate) use run::{OPTIONS_OF_EVERY, RunOptions, TriggerArg, advice_on_missing
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
 pub(crate) use stray_word::StrayWord;
+pub(crate) use unexpanded::UnexpandedLine;
 pub(crate) use units::advice_on_units;
 
 // These are public paths of items that are defined elsewhere. dblock does not use them.

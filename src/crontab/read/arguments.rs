@@ -6,12 +6,11 @@ use std::sync::LazyLock;
 
 use clap::FromArgMatches as _;
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, Command};
 use clap_lex::RawArgs;
 
 use super::shell::ShellToken;
-use crate::cli::{self, RunOptions};
-use crate::durations::advice_on_months;
+use crate::cli::{self, RunOptions, UnexpandedLine};
 
 static DBLOCK: LazyLock<Command> = LazyLock::new(|| {
     let mut command = cli::command();
@@ -132,39 +131,39 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
     Some((definitions, None))
 }
 
-/// Parses arguments as dblock would. The second result is there if the command is `run`.
-fn parse(arguments: &[ShellToken]) -> Result<(ArgMatches, Option<RunOptions>), clap::Error> {
+fn command_line(arguments: &[ShellToken]) -> Vec<&str> {
     let words = arguments.iter().map(|word| &*word.text);
-    let command = cli::command_for(words.clone().next().unwrap_or_default());
-    let line = Vec::from_iter(["dblock"].into_iter().chain(words));
-    let matches = command.try_get_matches_from(&line)?;
-    let of_run = matches.subcommand_matches("run");
-    let mut run = of_run.and_then(|matches| RunOptions::from_arg_matches(matches).ok());
-    if let Some(run) = &mut run {
-        run.check(&line)?;
-    }
-    Ok((matches, run))
+    ["dblock"].into_iter().chain(words).collect()
 }
 
-/// Returns the likely mistakes in arguments that dblock accepts. It warns about them in a terminal, which
+/// Returns the error that dblock gives for a command line in which the shell replaces nothing.
+fn first_error(line: &[&str]) -> Option<clap::Error> {
+    let command = cli::command_for(line.get(1).copied().unwrap_or_default());
+    let matches = match command.try_get_matches_from(line) {
+        Ok(matches) => matches,
+        Err(error) => return Some(error),
+    };
+    let mut run = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
+    run.check(line).err()
+}
+
+/// Returns the likely mistakes in the arguments of dblock. It warns about them in a terminal, which
 /// an entry of a crontab never has.
 pub(in crate::crontab) fn likely_mistakes(arguments: &[ShellToken]) -> Vec<String> {
-    let Ok((matches, run)) = parse(arguments) else {
-        return Vec::new();
-    };
-    let mut advice = cli::advice_on_units(&matches, |_, text| advice_on_months(text));
-    advice.extend(run.and_then(|run| run.stray_word?.advice()));
-    advice
+    let line = UnexpandedLine::parse(&command_line(arguments));
+    line.map(|line| line.advice()).unwrap_or_default()
 }
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
 pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
-    let error = parse(arguments).err().filter(clap::Error::use_stderr)?;
+    let line = command_line(arguments);
+    let mut error = first_error(&line).filter(clap::Error::use_stderr)?;
     // A substitution may stand for any number of words. So where there is one, only a mistake
     // in a word that is written out is certain.
     let mut before_job = arguments.iter().take_while(|word| word.text != "--");
     if before_job.any(ShellToken::has_substitution) && !blames_literal_word(&error) {
-        return None;
+        let later_error = UnexpandedLine::parse(&line)?.mistake();
+        error = later_error.filter(blames_literal_word)?;
     }
     let text = error.to_string();
     let first_paragraph = text.split("\n\n").next().unwrap_or_default();
@@ -221,6 +220,10 @@ mod tests {
             ("run -k k --at-most-once true -- job", true),
             ("run -k k -qn false job", true),
             ("run -k $KEY -q true -- job", true),
+            ("run -k k --ttl $TTL -q true -- job", true),
+            ("run -k k --order $(date +%s) -q true -- job", true),
+            ("run -k k --ttl $TTL -q true $MORE", false),
+            ("run -k k --ttl $TTL $JOB -q true x", false),
             ("run -k k -q true $MORE", false),
             ("run -k k -q true", false),
             ("run -k k -q -- true job", false),

@@ -105,6 +105,9 @@ fn a_slip_in_the_arguments_is_pointed_out_and_is_no_mistake() {
         run -k k -w5M -- x                           => --wait 5M counts in months
         run -k k -- dblock run -k j --timeout=2M x   => --timeout 2M counts in months
         block k --for 10M                            => --for 10M counts in months
+        run -k k --every $E --grace 10M -- x         => --grace 10M counts in months
+        run -k k --ttl $T --on-success sh ping -- x  => --on-success takes one word
+        run -k k --ttl $T --timeout $M -- x          =>
         run -k 10M --timeout 10mo -- x --wait 10M    =>
         run -k k --keep-output yes -- x              => 'yes' runs in place of the job
         run -k k --on-success sh /opt/ping -- x      => --on-success takes one word
