@@ -1,8 +1,8 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
 
 use crate::crontab::read::command::{is_built_in, is_preparation};
-use crate::crontab::read::shell::ShellToken;
-use crate::crontab::read::steps::{ShellStep, all_steps, is_among};
+use crate::crontab::read::shell::{self, ShellToken};
+use crate::crontab::read::steps::{ShellStep, all_steps, captured, is_among};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline};
 
 /// Programs whose status 1 is an answer, and no failure.
@@ -184,8 +184,17 @@ pub(in crate::crontab) fn sends_message(step: &ShellStep) -> bool {
         || role_of_step(step, false) == Role::Ping
 }
 
-/// Returns whether a command keeps its standard output in a file other than a log.
+/// Returns whether a command keeps its standard output in a file other than a log. A captured one does so in
+/// `errors=$(COMMAND 2>&1 >FILE)`.
 pub(in crate::crontab) fn writes_file(tokens: &[ShellToken]) -> bool {
+    let mut captures = tokens
+        .chunks(1)
+        .filter_map(captured)
+        .filter_map(shell::tokens);
+    redirects_to_file(tokens) || captures.any(|inner| redirects_to_file(&inner))
+}
+
+fn redirects_to_file(tokens: &[ShellToken]) -> bool {
     tokens.windows(2).any(|pair| {
         let [operator, file] = pair else { return false };
         operator.redirects_output() && is_file(&file.text) && !file.text.contains("log")

@@ -1,5 +1,7 @@
 //! The programs that a command starts, as far as its text shows them.
 
+use std::iter;
+
 use super::shell::{self, ShellToken, TokenKind};
 
 /// How deeply scripts within scripts are followed.
@@ -218,18 +220,26 @@ enum Captures {
     Follow,
 }
 
-/// Returns COMMAND if these words are `NAME=$(COMMAND)` and nothing else, and its last pipeline has
-/// `2>&1`. That keeps a job's errors for a report, whereas other substitutions only compute a value.
-pub(in crate::crontab) fn captured(words: &[ShellToken]) -> Option<&str> {
-    let [word] = words else { return None };
+/// Returns COMMAND if a word is `NAME=$(COMMAND)`.
+pub(in crate::crontab) fn assigned_command(word: &ShellToken) -> Option<&str> {
     let (_, value) = word.text.split_once('=')?;
     let between = |start, end| value.strip_prefix(start)?.strip_suffix(end);
     let command = between("$(", ")").or_else(|| between("`", "`"))?;
+    (word.is_assignment() && word.kind == TokenKind::Expanded).then_some(command)
+}
+
+/// Returns COMMAND if these tokens only set variables, the last with `NAME=$(COMMAND)`, and its last pipeline
+/// has `2>&1`. That keeps a job's errors for a report, whereas other substitutions mostly compute a value.
+pub(in crate::crontab) fn captured(tokens: &[ShellToken]) -> Option<&str> {
+    if tokens.iter().any(ShellToken::is_control) || !words_of(tokens).all(ShellToken::is_assignment)
+    {
+        return None;
+    }
+    let command = assigned_command(words_of(tokens).last()?)?;
     let (_, rest) = command.rsplit_once("2>&1")?;
     // As in `ok=$(CHECK >/dev/null 2>&1 && echo yes)`.
     let goes_on = [";", "&&", "||"].iter().any(|it| rest.contains(it));
-    let is_expanded = word.kind == TokenKind::Expanded;
-    (word.is_assignment() && is_expanded && !goes_on).then_some(command)
+    (!goes_on).then_some(command)
 }
 
 /// Returns the tokens of a captured command, behind the `reserved` words such as `if` that precede it.
@@ -237,7 +247,7 @@ fn captured_tokens(reserved: &[ShellToken], words: &[ShellToken]) -> Option<Vec<
     let mut tokens = shell::tokens(captured(words)?)?;
     // Their own spans count from the bracket, and would point at other commands.
     for token in &mut tokens {
-        token.span = words[0].span.clone();
+        token.span = words.last()?.span.clone();
     }
     Some([reserved, &tokens].concat())
 }
@@ -377,16 +387,22 @@ fn collect(tokens: &[ShellToken], captures: Captures, depth: usize, steps: &mut 
 }
 
 fn without_redirections(command: &[ShellToken]) -> Vec<ShellToken> {
-    let mut words = Vec::new();
+    words_of(command).cloned().collect()
+}
+
+/// Returns the words of a command, other than the files of its redirections.
+fn words_of(command: &[ShellToken]) -> impl Iterator<Item = &ShellToken> {
     let mut tokens = command.iter();
-    while let Some(token) = tokens.next() {
-        match token.kind {
-            TokenKind::Literal | TokenKind::Expanded => words.push(token.clone()),
-            TokenKind::Redirection => drop(tokens.next()),
-            TokenKind::Control => {}
+    iter::from_fn(move || {
+        loop {
+            let token = tokens.next()?;
+            match token.kind {
+                TokenKind::Literal | TokenKind::Expanded => return Some(token),
+                TokenKind::Redirection => drop(tokens.next()),
+                TokenKind::Control => {}
+            }
         }
-    }
-    words
+    })
 }
 
 fn without_launchers(mut words: &[ShellToken]) -> &[ShellToken] {

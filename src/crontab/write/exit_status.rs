@@ -21,6 +21,7 @@ mod pipefail;
 mod script;
 mod settled;
 mod sourced;
+mod substituted;
 mod trap;
 mod unclear;
 mod variables;

@@ -572,6 +572,19 @@ fn a_command_whose_output_is_kept_in_a_variable_is_judged_like_any_other() {
         cd a && JOB && m=$(curl --cacert ca u 2>&1)        => a message, write instead
         m=$(sh -c 'JOB | gzip' 2>&1) || { echo "$m"; exit 1; } => status of gzip, not of job
         m=$(cd /srv && JOB 2>&1) || echo "$m"              => write instead
+        LC_ALL=C m=$(JOB 2>&1) || echo "$m"                => write instead
+        m=$(JOB 2>&1 | tail) 2>/dev/null || echo "$m"      => into a script
+        m=$(JOB 2>&1 | sed 's/a//;s/b//') || exit 1        => status of sed, not of job
+        m=$(JOB) || echo "$m" | mail ops                   => if job fails
+        m=$(JOB); echo "$m" | mail ops                     => status of mail, not of job
+        m=$(JOB) && curl -f u || echo "$m"                 => into a script
+        m=$(rsync a b) && curl -f u || echo "$m"           => into a script
+        export m=$(JOB 2>&1); curl -f u || echo no         => into a script
+        curl -f -d "$(JOB)" u || echo no                   => into a script
+        m=$(JOB); s=$?; echo "$m" | mail ops; exit $s      =>
+        m=$(JOB) || { echo "$m"; exit 1; }                 =>
+        day=$(/opt/day); JOB $day                          =>
+        JOB && m=$(curl -f u 2>&1 >dump)                   =>
         set -o pipefail; m=$( (JOB | gzip) 2>&1) || exit 1 =>
         m=$( (JOB | gzip) 2>&1) || true                    =>"#;
     assert_remarks(table);

@@ -11,6 +11,7 @@ use super::super::names::{first_program, main_program};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
 use super::super::settled::ignores_failure_at;
 use super::super::sourced::position_of_sourced_job;
+use super::super::substituted::{mark_as_captured, may_have_substituted_job};
 use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script};
 use crate::crontab::read::errexit::mark_errexit;
@@ -55,6 +56,10 @@ impl<'s, 'a> Script<'s, 'a> {
         if let Some(at) = position_of_sourced_job(&tokens) {
             // The file then counts like a program. But it may call `exit`, or change the shell's state.
             tokens.remove(at);
+            self.give_up(Obstacle::TooIntricate);
+        }
+        if may_have_substituted_job(&tokens) {
+            mark_as_captured(&mut tokens);
             self.give_up(Obstacle::TooIntricate);
         }
         let Some(mut list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
