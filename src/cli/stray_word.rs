@@ -4,7 +4,7 @@
 
 use std::ffi::{OsStr, OsString};
 
-use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::error::ErrorKind;
 use clap::{Arg, Command};
 
 use super::values::takes_text;
@@ -13,11 +13,7 @@ use super::values::takes_text;
 #[derive(Clone, Debug)]
 pub(crate) enum StrayWord {
     /// It has further words behind it. Only a few names, and a program that does not exist, raise doubts.
-    AfterSwitch {
-        switch: String,
-        word: String,
-        next_word: String,
-    },
+    AfterSwitch { switch: String, word: String },
     /// It follows a text of one word, and a `--` comes later.
     AfterText { option: String },
 }
@@ -30,7 +26,7 @@ impl StrayWord {
         job: &[OsString],
         definition: fn() -> Command,
     ) -> Option<Self> {
-        let [word, next_word, ..] = job else {
+        let [word, _, ..] = job else {
             return None;
         };
         let mut before_job = line.iter().rev().skip(job.len());
@@ -39,7 +35,6 @@ impl StrayWord {
             return Some(Self::AfterSwitch {
                 switch,
                 word: word.to_str()?.to_owned(),
-                next_word: next_word.to_string_lossy().into_owned(),
             });
         }
         let has_late_separator = last != "--" && job.iter().any(|word| word == "--");
@@ -60,13 +55,8 @@ impl StrayWord {
     }
 
     /// Returns the usage error for `true` and `false`, which ignore their arguments.
-    pub(super) fn mistake(&self) -> Option<clap::Error> {
-        let Self::AfterSwitch {
-            switch,
-            word,
-            next_word,
-        } = self
-        else {
+    pub(crate) fn mistake(&self) -> Option<clap::Error> {
+        let Self::AfterSwitch { switch, word } = self else {
             return None;
         };
         let remedy = match word.as_str() {
@@ -78,17 +68,13 @@ impl StrayWord {
             "{switch} takes no value, so '{word}' would run in place of the job: {remedy}, or put \
              -- before it if it is the job"
         );
-        let mut error = clap::Error::raw(ErrorKind::InvalidValue, why);
-        // It takes both words to make the mistake, and in a crontab the second may expand to nothing.
-        let culprit = format!("{word} {next_word}");
-        error.insert(ContextKind::InvalidValue, ContextValue::String(culprit));
-        Some(error)
+        Some(clap::Error::raw(ErrorKind::InvalidValue, why))
     }
 
     /// Returns advice about a word that may exist as a program, so that no error would give it away.
     pub(crate) fn advice(&self) -> Option<String> {
         match self {
-            Self::AfterSwitch { switch, word, .. } => (word == "yes").then(|| {
+            Self::AfterSwitch { switch, word } => (word == "yes").then(|| {
                 format!(
                     "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or \
                      put -- before it if it is the job"
@@ -106,8 +92,11 @@ impl StrayWord {
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
         match self {
             // A path was surely meant as a program.
-            Self::AfterSwitch { switch, word, .. } => (!word.contains('/')).then(|| {
-                format!("{switch} takes no value: if that word is meant as one, remove it")
+            Self::AfterSwitch { switch, word } => (!word.contains('/')).then(|| {
+                format!(
+                    "{switch} takes no value: remove that word if it means yes, and both if it \
+                     means no"
+                )
             }),
             Self::AfterText { option } => Some(format!(
                 "if that word belongs to {option}, put quotes around the whole value"

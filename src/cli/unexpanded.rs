@@ -1,12 +1,12 @@
-//! A command line as a crontab has it, before the shell replaces its variables.
+//! A command line in which the shell has yet to replace some variables, as in a crontab.
 //!
-//! clap stops at the first value that it refuses, and it refuses the `$TTL` of `--ttl $TTL`. To find
-//! the slips in the rest of such a line, this accepts any value.
+//! clap stops at the first value that it refuses, and it refuses the `$TTL` of `--ttl $TTL`. This
+//! looks for the slips in the rest of such a line.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::builder::ValueParser;
-use clap::{Arg, ArgMatches};
+use clap::{Arg, ArgMatches, Command};
 
 use super::command::command_for;
 use super::run;
@@ -14,44 +14,56 @@ use super::stray_word::StrayWord;
 use super::units::advice_on_units;
 use crate::durations::advice_on_months;
 
-pub(crate) struct UnexpandedLine {
+pub(crate) struct UnexpandedLine<'a> {
+    words: Vec<&'a str>,
+    /// As much as clap makes of the words if it accepts any value.
     matches: ArgMatches,
-    stray_word: Option<StrayWord>,
 }
 
-impl UnexpandedLine {
-    /// Reads a line that begins with the program. Returns `None` if it is wrong whatever its values are.
-    pub(crate) fn parse(line: &[&str]) -> Option<Self> {
-        let dblock = command_for(line.get(1)?);
-        let dblock = dblock.mut_subcommands(|command| command.mut_args(with_any_value));
-        let matches = dblock.try_get_matches_from(line).ok()?;
-        let stray_word = matches.subcommand_matches("run").and_then(|run| {
-            let job = Vec::from_iter(run.get_raw("command")?.map(OsString::from));
-            StrayWord::find(line, &job, run::definition)
-        });
-        Some(Self {
-            matches,
-            stray_word,
-        })
+impl<'a> UnexpandedLine<'a> {
+    /// Reads a line that begins with the program. Returns `None` if it has no command, or asks for help.
+    pub(crate) fn parse(words: Vec<&'a str>) -> Option<Self> {
+        let dblock = with_any_value_for(words.get(1)?, |_| true).ignore_errors(true);
+        let matches = dblock.try_get_matches_from(&words).ok()?;
+        Some(Self { words, matches })
     }
 
-    /// Returns the usage error for `true` or `false` behind a switch.
-    pub(crate) fn mistake(&self) -> Option<clap::Error> {
-        self.stray_word.as_ref()?.mistake()
+    /// Returns the words at the end of the line that `run` takes for its job.
+    pub(crate) fn job(&self) -> &[&'a str] {
+        let run = self.matches.subcommand_matches("run");
+        let job = run.and_then(|run| run.get_raw("command"));
+        &self.words[self.words.len() - job.map_or(0, Iterator::count)..]
     }
 
-    /// Returns the advice about what is probably not meant as it is written.
-    pub(crate) fn advice(&self) -> Vec<String> {
-        let mut advice = advice_on_units(&self.matches, |_, text| advice_on_months(text));
-        advice.extend(self.stray_word.as_ref().and_then(StrayWord::advice));
-        advice
+    pub(crate) fn stray_word(&self) -> Option<StrayWord> {
+        let job = Vec::from_iter(self.job().iter().map(OsString::from));
+        StrayWord::find(&self.words, &job, run::definition)
+    }
+
+    pub(crate) fn advice_on_months(&self) -> Vec<String> {
+        advice_on_units(&self.matches, |_, text| advice_on_months(text))
+    }
+
+    /// Returns the error that clap gives even if each value that `is_unknown` turns out to be right.
+    pub(crate) fn error_beside(&self, is_unknown: fn(&str) -> bool) -> Option<clap::Error> {
+        let (name, given) = self.matches.subcommand()?;
+        let has_unknown_value = |option: &Arg| {
+            let values = given.try_get_raw(option.get_id().as_str()).ok().flatten();
+            values.is_some_and(|values| values.filter_map(OsStr::to_str).any(is_unknown))
+        };
+        let dblock = with_any_value_for(name, has_unknown_value);
+        dblock.try_get_matches_from(&self.words).err()
     }
 }
 
-fn with_any_value(option: Arg) -> Arg {
-    if option.get_action().takes_values() {
-        option.value_parser(ValueParser::os_string())
-    } else {
-        option
-    }
+/// Returns the definition for the command of this name, in which the chosen options accept any value.
+fn with_any_value_for(name: &str, is_chosen: impl Fn(&Arg) -> bool) -> Command {
+    let relax = |option: Arg| {
+        if option.get_action().takes_values() && is_chosen(&option) {
+            option.value_parser(ValueParser::os_string())
+        } else {
+            option
+        }
+    };
+    command_for(name).mut_subcommands(|command| command.mut_args(relax))
 }

@@ -36,7 +36,8 @@ impl NameLookup for FakeHost {
 
     fn finds(&self, program: &str, path: &str) -> bool {
         let is_in_path = path.split(':').any(|directory| directory == "/usr/bin");
-        program == "/opt/dblock" || (["dblock", "mail"].contains(&program) && is_in_path)
+        program == "/opt/dblock"
+            || (["dblock", "mail", "rm", "true"].contains(&program) && is_in_path)
     }
 }
 

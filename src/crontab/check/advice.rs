@@ -6,13 +6,13 @@
 
 use std::net::IpAddr;
 
+use super::calls::advice_on_calls;
 use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
-use crate::crontab::read::arguments::likely_mistakes;
 use crate::crontab::read::directives::named_keys;
-use crate::crontab::read::locked::{Locked, calls_of_dblock, runs_job};
+use crate::crontab::read::locked::{Locked, runs_job};
 use crate::crontab::read::scheduled::scheduled;
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
@@ -48,11 +48,13 @@ impl Advice {
 
 /// Returns the advice, in the order of its lines.
 pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
+    let named = named_keys(table);
+    let on_calls = |job| advice_on_calls(job, &named, host);
     let notes = unheard_alerts(table)
         .chain(useless_preferences(table))
         .chain(ignored_zones(table))
         .chain(options_without_every(table))
-        .chain(doubtful_arguments(table));
+        .chain(table.jobs.iter().flat_map(on_calls));
     let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
     for job in &table.jobs {
         if let Some(locked) = Locked::of(job)
@@ -134,8 +136,8 @@ fn describe(wrong: &WrongStatus) -> String {
             };
             format!(
                 "with pipefail, {program} could make a good run fail, so keep the key, remove any \
-                 --success-exit that was meant for {program}, and use a file in place of the pipe: \
-                 JOB >FILE{rest}"
+                 --success-exit that was meant for {program}, also from a '# dblock:' comment, and \
+                 use a file in place of the pipe: JOB >FILE{rest}"
             )
         }
         // An outline mends one cause, and the entry may have another.
@@ -356,18 +358,6 @@ fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
             "{advice}, unless the settings have 'every' for this key"
         )))
     })
-}
-
-fn doubtful_arguments(table: &Table<'_>) -> Vec<LineNote> {
-    let named = named_keys(table);
-    let mut notes = Vec::new();
-    for job in &table.jobs {
-        for call in calls_of_dblock(job, &named) {
-            let mistakes = likely_mistakes(&call.words[1..]);
-            notes.extend(mistakes.into_iter().map(|text| job.note(text)));
-        }
-    }
-    notes
 }
 
 fn useless_preferences(table: &Table<'_>) -> Vec<LineNote> {

@@ -2,9 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::calls::{has_process_substitution, mistake_in_call};
 use crate::crontab::host::{CronHost, StoreSetting};
 use crate::crontab::note::LineNote;
-use crate::crontab::read::arguments::{position_of_dblock, refusal};
+use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::directives::{NamedKeys, named_keys};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::launch::Launch;
@@ -40,12 +41,11 @@ pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
 
 /// Returns why dblock would refuse the arguments that a line gives it.
 fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Option<String> {
-    // With bash's `<(…)`, the words of a command go on after a bracket.
-    if job.command.contains("<(") || job.command.contains(">(") {
+    if has_process_substitution(job) {
         return None;
     }
     let calls = calls_of_dblock(job, named);
-    if let Some(why) = calls.iter().find_map(|call| refusal(&call.words[1..])) {
+    if let Some(why) = calls.iter().find_map(|call| mistake_in_call(job, call)) {
         return Some(why);
     }
     let launch = Launch::of(job, &Locked::of(job)?)?;

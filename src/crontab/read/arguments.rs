@@ -4,13 +4,11 @@ use std::ffi::OsStr;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use clap::FromArgMatches as _;
-use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 use clap_lex::RawArgs;
 
 use super::shell::ShellToken;
-use crate::cli::{self, RunOptions, UnexpandedLine};
+use crate::cli;
 
 static DBLOCK: LazyLock<Command> = LazyLock::new(|| {
     let mut command = cli::command();
@@ -131,62 +129,6 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
     Some((definitions, None))
 }
 
-fn command_line(arguments: &[ShellToken]) -> Vec<&str> {
-    let words = arguments.iter().map(|word| &*word.text);
-    ["dblock"].into_iter().chain(words).collect()
-}
-
-/// Returns the error that dblock gives for a command line in which the shell replaces nothing.
-fn first_error(line: &[&str]) -> Option<clap::Error> {
-    let command = cli::command_for(line.get(1).copied().unwrap_or_default());
-    let matches = match command.try_get_matches_from(line) {
-        Ok(matches) => matches,
-        Err(error) => return Some(error),
-    };
-    let mut run = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
-    run.check(line).err()
-}
-
-/// Returns the likely mistakes in the arguments of dblock. It warns about them in a terminal, which
-/// an entry of a crontab never has.
-pub(in crate::crontab) fn likely_mistakes(arguments: &[ShellToken]) -> Vec<String> {
-    let line = UnexpandedLine::parse(&command_line(arguments));
-    line.map(|line| line.advice()).unwrap_or_default()
-}
-
-/// Returns the usage error that dblock is certain to give for these arguments, if there is one.
-pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
-    let line = command_line(arguments);
-    let mut error = first_error(&line).filter(clap::Error::use_stderr)?;
-    // A substitution may stand for any number of words. So where there is one, only a mistake
-    // in a word that is written out is certain.
-    let mut before_job = arguments.iter().take_while(|word| word.text != "--");
-    if before_job.any(ShellToken::has_substitution) && !blames_literal_word(&error) {
-        let later_error = UnexpandedLine::parse(&line)?.mistake();
-        error = later_error.filter(blames_literal_word)?;
-    }
-    let text = error.to_string();
-    let first_paragraph = text.split("\n\n").next().unwrap_or_default();
-    let words = Vec::from_iter(
-        first_paragraph
-            .trim_start_matches("error: ")
-            .split_whitespace(),
-    );
-    Some(words.join(" "))
-}
-
-/// Returns whether a usage error is about one word, in which the shell replaces nothing.
-fn blames_literal_word(error: &clap::Error) -> bool {
-    let culprit = match error.kind() {
-        ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),
-        ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
-            error.get(ContextKind::InvalidValue)
-        }
-        _ => None,
-    };
-    culprit.is_some_and(|word| !word.to_string().contains(['$', '`', '{']))
-}
-
 /// Returns whether arguments are meant for dblock, and not for a script that has its name.
 pub(in crate::crontab) fn are_for_dblock(arguments: &[ShellToken]) -> bool {
     let Some(first) = arguments.first() else {
@@ -213,26 +155,6 @@ pub(in crate::crontab) fn position_of_dblock(tokens: &[ShellToken]) -> Option<us
 mod tests {
     use super::*;
     use crate::crontab::read::shell;
-
-    #[test]
-    fn true_behind_a_switch_is_refused_where_that_is_certain() {
-        for (line, is_refused) in [
-            ("run -k k --at-most-once true -- job", true),
-            ("run -k k -qn false job", true),
-            ("run -k $KEY -q true -- job", true),
-            ("run -k k --ttl $TTL -q true -- job", true),
-            ("run -k k --order $(date +%s) -q true -- job", true),
-            ("run -k k --ttl $TTL -q true $MORE", false),
-            ("run -k k --ttl $TTL $JOB -q true x", false),
-            ("run -k k -q true $MORE", false),
-            ("run -k k -q true", false),
-            ("run -k k -q -- true job", false),
-        ] {
-            let why = refusal(&shell::tokens(line).expect(line));
-            let names_it = why.map(|why| why.contains("takes no value"));
-            assert_eq!(names_it, is_refused.then_some(true), "{line}");
-        }
-    }
 
     #[test]
     fn each_spelling_is_read_as_run_reads_it() {

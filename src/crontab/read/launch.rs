@@ -39,8 +39,7 @@ pub(crate) struct Launch<'a> {
 impl<'a> Launch<'a> {
     /// Returns `None` if that is known only when cron runs the line.
     pub(in crate::crontab) fn of(job: &JobLine<'a>, locked: &Locked<'_>) -> Option<Self> {
-        let may_change_settings = !simple_commands(locked.before).all(keeps_settings);
-        if may_change_settings || locked.program.has_substitution() {
+        if may_change_settings(locked.before) || locked.program.has_substitution() {
             return None;
         }
         // After a `cd`, a relative path does not begin in the user's home.
@@ -177,7 +176,11 @@ fn needs_shell(value: &str) -> bool {
     value.contains(['$', '`'])
 }
 
-/// Returns whether a command before dblock leaves its user and its variables as they are.
+/// Returns whether the commands before dblock may change its user or its variables.
+pub(super) fn may_change_settings(before: &[ShellToken]) -> bool {
+    !simple_commands(before).all(keeps_settings)
+}
+
 fn keeps_settings(command: &[ShellToken]) -> bool {
     const PROGRAMS: &str = "cd chronic flock ionice nice nohup sleep timeout";
     let changes = |word: &ShellToken| {

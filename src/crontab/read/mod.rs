@@ -10,6 +10,7 @@
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
 //! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
 //! | `arguments.rs`, `directives.rs` | the options in such a line, and those in its comment |
+//! | `expansion.rs`, `usage.rs` | its arguments with the values of the crontab's variables; what is wrong with them |
 //! | `scheduled.rs` | all lines of a job that has `--every` |
 //! | `alert.rs` | a line that starts `dblock alert` |
 
@@ -19,6 +20,7 @@ pub(super) mod command;
 pub(super) mod comments;
 pub(super) mod directives;
 pub(super) mod errexit;
+pub(super) mod expansion;
 pub(super) mod job_line;
 pub(super) mod launch;
 pub(super) mod locked;
@@ -30,4 +32,5 @@ pub(super) mod steps;
 pub(super) mod syntax;
 pub(super) mod table;
 pub(super) mod times;
+pub(super) mod usage;
 pub(super) mod variables;

@@ -58,7 +58,15 @@ impl ShellToken {
 
     /// Returns whether it may have a variable, a command or a list in braces, which the shell replaces.
     pub(in crate::crontab) fn has_substitution(&self) -> bool {
-        self.kind == TokenKind::Expanded && self.text.contains(['$', '`', '{'])
+        self.kind == TokenKind::Expanded && may_have_substitution(&self.text)
+    }
+
+    /// Returns whether the shell may leave no word in its place, as with `$MORE` but not `$HOME/job`.
+    pub(in crate::crontab) fn may_expand_to_nothing(&self) -> bool {
+        let after_brackets = self.text.rsplit([')', '}', '`']).next().unwrap_or_default();
+        self.has_substitution()
+            && self.text.starts_with(['$', '`'])
+            && !after_brackets.contains('/')
     }
 
     pub(in crate::crontab) fn is_assignment(&self) -> bool {
@@ -67,6 +75,11 @@ impl ShellToken {
             .split_once('=')
             .is_some_and(|(name, _)| is_name(name))
     }
+}
+
+/// Returns whether a word, whose quotes are gone, has a character with which a substitution begins.
+pub(super) fn may_have_substitution(word: &str) -> bool {
+    word.contains(['$', '`', '{'])
 }
 
 /// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.

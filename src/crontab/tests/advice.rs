@@ -1,5 +1,6 @@
 //! What the conversion and `--check` advise without changing their exit status.
 
+mod arguments;
 mod new_entries;
 mod real_shell;
 mod remarks;
@@ -90,35 +91,6 @@ fn an_option_that_needs_every_is_pointed_out_and_is_no_mistake() {
         0 2 * * * dblock run -k k --every 1d --prefer web-1 x   =>
         0 2 * * * dblock run -k k -- x --tries 2                =>";
     for (text, words) in cases(table) {
-        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
-        assert_one_note(&notes, words, &text);
-        let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
-        assert_eq!(review(&table, &FakeHost), [], "{text}");
-    }
-}
-
-#[test]
-fn a_slip_in_the_arguments_is_pointed_out_and_is_no_mistake() {
-    let table = "
-        run -k k --every 1d --grace 10M -- x         => --grace 10M counts in months
-        run -k k -w5M -- x                           => --wait 5M counts in months
-        run -k k -- dblock run -k j --timeout=2M x   => --timeout 2M counts in months
-        block k --for 10M                            => --for 10M counts in months
-        run -k k --every $E --grace 10M -- x         => --grace 10M counts in months
-        run -k k --ttl $T --on-success sh ping -- x  => --on-success takes one word
-        run -k k --ttl $T --timeout $M -- x          =>
-        run -k 10M --timeout 10mo -- x --wait 10M    =>
-        run -k k --keep-output yes -- x              => 'yes' runs in place of the job
-        run -k k --on-success sh /opt/ping -- x      => --on-success takes one word
-        run -k k --on-failure=sh /opt/page -q -- x   => --on-failure takes one word
-        run -k k --note nightly sync -- x            => --note takes one word
-        run -k k --on-success 'sh /opt/ping' rm -- x =>
-        run -k k --on-success /opt/ping -- rm -- x   =>
-        run -k k --on-success /opt/ping rm x         =>
-        run --key k rm -- x                          =>";
-    for (arguments, words) in cases(table) {
-        let text = format!("0 2 * * * dblock {arguments}");
         let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
         let table = Table::read(&text, None, &FakeHost).expect(&text);

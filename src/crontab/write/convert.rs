@@ -10,7 +10,7 @@ use crate::crontab::host::CronHost;
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
 use crate::crontab::judge::doubts::doubts;
 use crate::crontab::note::LineNote;
-use crate::crontab::read::arguments::{position_of_dblock, refusal};
+use crate::crontab::read::arguments::position_of_dblock;
 use crate::crontab::read::command;
 use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
 use crate::crontab::read::job_line::JobLine;
@@ -19,6 +19,7 @@ use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
 use crate::crontab::read::shell::{self, ShellToken, quoted};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::times;
+use crate::crontab::read::usage::refusal;
 use crate::system::shell::{quote, quote_for_any_shell};
 
 /// The longest command that Debian's cron accepts, in bytes.

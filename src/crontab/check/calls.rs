@@ -1,0 +1,54 @@
+//! Checks the arguments of each call of dblock in a line.
+
+use crate::crontab::host::CronHost;
+use crate::crontab::note::LineNote;
+use crate::crontab::read::directives::NamedKeys;
+use crate::crontab::read::expansion::expanded_arguments;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::calls_of_dblock;
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::steps::ShellStep;
+use crate::crontab::read::usage::{
+    likely_mistakes, likely_refusal, refusal, refusal_of_stray_word,
+};
+
+/// With bash's `<(…)`, the words of a command go on after a bracket, so its calls cannot be read.
+pub(super) fn has_process_substitution(job: &JobLine<'_>) -> bool {
+    job.command.contains("<(") || job.command.contains(">(")
+}
+
+/// Returns the usage error of a call, if that makes the check fail.
+pub(super) fn mistake_in_call(job: &JobLine<'_>, call: &ShellStep) -> Option<String> {
+    let why = refusal(&call.words[1..]);
+    if why.is_none() && has_substitution(call) {
+        return refusal_of_stray_word(&expanded_arguments(job, call));
+    }
+    why
+}
+
+pub(super) fn advice_on_calls(
+    job: &JobLine<'_>,
+    named: &NamedKeys,
+    host: &dyn CronHost,
+) -> Vec<LineNote> {
+    let mut advice = Vec::new();
+    for call in calls_of_dblock(job, named) {
+        let arguments = expanded_arguments(job, &call);
+        // Releases have passed any other usage error that a variable causes or hides, so it is no mistake.
+        if has_substitution(&call)
+            && !has_process_substitution(job)
+            && let Some(why) = likely_refusal(&arguments)
+            && mistake_in_call(job, &call).is_none()
+        {
+            advice.push(format!("dblock would probably exit with 64: {why}"));
+        }
+        advice.extend(likely_mistakes(&arguments, |name| {
+            host.finds(name, job.path())
+        }));
+    }
+    advice.into_iter().map(|text| job.note(text)).collect()
+}
+
+fn has_substitution(call: &ShellStep) -> bool {
+    call.words.iter().any(ShellToken::has_substitution)
+}

@@ -1,0 +1,117 @@
+//! Finds the usage errors and the slips in the arguments that a line gives to dblock.
+
+use clap::FromArgMatches as _;
+use clap::error::{ContextKind, ErrorKind};
+
+use super::shell::{ShellToken, may_have_substitution};
+use crate::cli::{self, RunOptions, UnexpandedLine};
+
+/// The word itself may be a secret that was meant for a hook.
+const MISSING_PROGRAM: &str = "a word before -- runs as the job, and is no program in cron's PATH: \
+     give a switch no value and any other option one word, or put -- before that word if it is the job";
+
+/// Returns the usage error that dblock is certain to give for these arguments, if there is one.
+pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
+    let error = first_error(&command_line(arguments)).filter(clap::Error::use_stderr)?;
+    // A substitution may stand for any number of words. So where there is one, only a mistake
+    // in a word that is written out is certain.
+    (!has_substitution_in_options(arguments) || blames_literal_word(&error))
+        .then(|| in_one_line(&error))
+}
+
+/// Returns the usage error for `true` or `false` behind a switch, which [`refusal`] leaves out
+/// beside a substitution.
+pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Option<String> {
+    let line = UnexpandedLine::parse(command_line(arguments))?;
+    let error = line.stray_word()?.mistake()?;
+    // Without a further word, `true` is the job.
+    let mut further_words = arguments.iter().rev().take(line.job().len() - 1);
+    (!further_words.all(ShellToken::may_expand_to_nothing)).then(|| in_one_line(&error))
+}
+
+/// Returns the usage error that dblock gives if each substitution stands for one good word.
+pub(in crate::crontab) fn likely_refusal(arguments: &[ShellToken]) -> Option<String> {
+    if !has_substitution_in_options(arguments) {
+        return refusal(arguments);
+    }
+    let line = UnexpandedLine::parse(command_line(arguments))?;
+    // A missing option is none of these, because a variable may bring it.
+    let is_written_out = |error: &clap::Error| {
+        [ErrorKind::TooManyValues, ErrorKind::ArgumentConflict].contains(&error.kind())
+            || blames_literal_word(error)
+    };
+    let error = line.error_beside(may_have_substitution);
+    let error = error.filter(is_written_out);
+    Some(in_one_line(
+        &error.or_else(|| line.stray_word()?.mistake())?,
+    ))
+}
+
+/// Returns the advice about arguments that are probably not meant as they are written. dblock gives
+/// it in a terminal, which an entry of a crontab never has.
+pub(in crate::crontab) fn likely_mistakes(
+    arguments: &[ShellToken],
+    is_in_path: impl Fn(&str) -> bool,
+) -> Vec<String> {
+    let Some(line) = UnexpandedLine::parse(command_line(arguments)) else {
+        return Vec::new();
+    };
+    let mut advice = line.advice_on_months();
+    if let Some(text) = line.stray_word().and_then(|word| word.advice()) {
+        advice.push(text);
+    } else if name_before_separator(arguments, line.job()).is_some_and(|name| !is_in_path(name)) {
+        advice.push(MISSING_PROGRAM.to_owned());
+    }
+    advice
+}
+
+/// Returns the first word of the job if it is a plain name before `--`, as in `--grace 30 min -- JOB`.
+fn name_before_separator<'a>(arguments: &'a [ShellToken], job: &[&str]) -> Option<&'a str> {
+    let separator = arguments.iter().position(|word| word.text == "--")?;
+    let first = arguments[..separator].get(arguments.len() - job.len())?;
+    (!first.has_substitution() && !first.text.contains('/')).then_some(&first.text)
+}
+
+fn command_line(arguments: &[ShellToken]) -> Vec<&str> {
+    let words = arguments.iter().map(|word| &*word.text);
+    ["dblock"].into_iter().chain(words).collect()
+}
+
+/// Returns the error that dblock gives for a command line in which the shell replaces nothing.
+fn first_error(line: &[&str]) -> Option<clap::Error> {
+    let command = cli::command_for(line.get(1).copied().unwrap_or_default());
+    let matches = match command.try_get_matches_from(line) {
+        Ok(matches) => matches,
+        Err(error) => return Some(error),
+    };
+    let mut run = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
+    run.check(line).err()
+}
+
+fn has_substitution_in_options(arguments: &[ShellToken]) -> bool {
+    let mut before_job = arguments.iter().take_while(|word| word.text != "--");
+    before_job.any(ShellToken::has_substitution)
+}
+
+fn in_one_line(error: &clap::Error) -> String {
+    let text = error.to_string();
+    let first_paragraph = text.split("\n\n").next().unwrap_or_default();
+    let words = Vec::from_iter(
+        first_paragraph
+            .trim_start_matches("error: ")
+            .split_whitespace(),
+    );
+    words.join(" ")
+}
+
+/// Returns whether a usage error is about one word, in which the shell replaces nothing.
+fn blames_literal_word(error: &clap::Error) -> bool {
+    let culprit = match error.kind() {
+        ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),
+        ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
+            error.get(ContextKind::InvalidValue)
+        }
+        _ => None,
+    };
+    culprit.is_some_and(|word| !may_have_substitution(&word.to_string()))
+}
