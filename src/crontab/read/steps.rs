@@ -1,7 +1,5 @@
 //! The programs that a command starts, as far as its text shows them.
 
-use std::iter;
-
 use super::shell::{self, ShellToken, TokenKind};
 
 /// How deeply scripts within scripts are followed.
@@ -231,11 +229,13 @@ pub(in crate::crontab) fn assigned_command(word: &ShellToken) -> Option<&str> {
 /// Returns COMMAND if these tokens only set variables, the last with `NAME=$(COMMAND)`, and its last pipeline
 /// has `2>&1`. That keeps a job's errors for a report, whereas other substitutions mostly compute a value.
 pub(in crate::crontab) fn captured(tokens: &[ShellToken]) -> Option<&str> {
-    if tokens.iter().any(ShellToken::is_control) || !words_of(tokens).all(ShellToken::is_assignment)
-    {
+    let words = words_of(tokens);
+    let (last, earlier) = words.split_last()?;
+    let is_setting = |word: &&ShellToken| word.is_assignment() && !word.has_substitution();
+    if tokens.iter().any(ShellToken::is_control) || !earlier.iter().all(is_setting) {
         return None;
     }
-    let command = assigned_command(words_of(tokens).last()?)?;
+    let command = assigned_command(last)?;
     let (_, rest) = command.rsplit_once("2>&1")?;
     // As in `ok=$(CHECK >/dev/null 2>&1 && echo yes)`.
     let goes_on = [";", "&&", "||"].iter().any(|it| rest.contains(it));
@@ -387,22 +387,21 @@ fn collect(tokens: &[ShellToken], captures: Captures, depth: usize, steps: &mut 
 }
 
 fn without_redirections(command: &[ShellToken]) -> Vec<ShellToken> {
-    words_of(command).cloned().collect()
+    words_of(command).into_iter().cloned().collect()
 }
 
 /// Returns the words of a command, other than the files of its redirections.
-fn words_of(command: &[ShellToken]) -> impl Iterator<Item = &ShellToken> {
+fn words_of(command: &[ShellToken]) -> Vec<&ShellToken> {
+    let mut words = Vec::new();
     let mut tokens = command.iter();
-    iter::from_fn(move || {
-        loop {
-            let token = tokens.next()?;
-            match token.kind {
-                TokenKind::Literal | TokenKind::Expanded => return Some(token),
-                TokenKind::Redirection => drop(tokens.next()),
-                TokenKind::Control => {}
-            }
+    while let Some(token) = tokens.next() {
+        match token.kind {
+            TokenKind::Literal | TokenKind::Expanded => words.push(token),
+            TokenKind::Redirection => drop(tokens.next()),
+            TokenKind::Control => {}
         }
-    })
+    }
+    words
 }
 
 fn without_launchers(mut words: &[ShellToken]) -> &[ShellToken] {

@@ -583,6 +583,10 @@ fn a_command_whose_output_is_kept_in_a_variable_is_judged_like_any_other() {
         curl -f -d "$(JOB)" u || echo no                   => into a script
         m=$(JOB); s=$?; echo "$m" | mail ops; exit $s      =>
         m=$(JOB) || { echo "$m"; exit 1; }                 =>
+        m=$(JOB); s=$?; n=$(/opt/b "$m"); echo $n; exit $s =>
+        m=$(JOB); n=$(/opt/b)                              => status of b, not of job
+        t=$(/opt/login) && curl -f u/$t | logger           => status of logger, not of curl
+        t=$(/opt/login) && curl -f u/$t                    =>
         day=$(/opt/day); JOB $day                          =>
         JOB && m=$(curl -f u 2>&1 >dump)                   =>
         set -o pipefail; m=$( (JOB | gzip) 2>&1) || exit 1 =>

@@ -21,16 +21,18 @@ pub(super) fn may_have_substituted_job(script: &[ShellToken]) -> bool {
     script.iter().any(has_work) && !all_steps(script).iter().any(may_be_job)
 }
 
-/// Makes the rules see the last of the user's own programs whose output is assigned to a variable. They
-/// follow a command that has `2>&1`, which changes no status.
+/// Makes the rules see the user's own programs whose output is assigned to a variable, unless a request may
+/// be the job. They follow a command that has `2>&1`, which changes no status.
 pub(super) fn mark_as_captured(script: &mut [ShellToken]) {
-    for word in script.iter_mut().rev() {
+    if all_steps(script).iter().any(|it| it.is_one_of("curl wget")) {
+        return;
+    }
+    for word in script {
         let command = assigned_command(word).map(|it| it.trim_end_matches([' ', ';']));
         if let Some(command) = command.filter(|it| ends_in_own_program(it))
             && let Some((name, _)) = word.text.split_once('=')
         {
             word.text = format!("{name}=$({command} 2>&1)");
-            return;
         }
     }
 }
