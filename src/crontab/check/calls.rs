@@ -3,7 +3,7 @@
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::NamedKeys;
-use crate::crontab::read::expansion::expanded_arguments;
+use crate::crontab::read::expansion::{expanded_arguments, sees_variables_of_crontab};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::calls_of_dblock;
 use crate::crontab::read::shell::ShellToken;
@@ -37,14 +37,14 @@ pub(super) fn advice_on_calls(
         // Releases have passed any other usage error that a variable causes or hides, so it is no mistake.
         if has_substitution(&call)
             && !has_process_substitution(job)
-            && let Some(why) = likely_refusal(&arguments)
+            && let Some(why) = likely_refusal(&call.words[1..], &arguments)
             && mistake_in_call(job, &call).is_none()
         {
             advice.push(format!("dblock would probably exit with 64: {why}"));
         }
-        advice.extend(likely_mistakes(&arguments, |name| {
-            host.finds(name, job.path())
-        }));
+        let is_missing =
+            |name: &str| sees_variables_of_crontab(job, &call) && !host.finds(name, job.path());
+        advice.extend(likely_mistakes(&arguments, is_missing));
     }
     advice.into_iter().map(|text| job.note(text)).collect()
 }

@@ -26,7 +26,8 @@ pub(in crate::crontab) fn expanded_arguments(
     arguments.iter().flat_map(words_of).collect()
 }
 
-fn sees_variables_of_crontab(job: &JobLine<'_>, call: &ShellStep) -> bool {
+/// Returns whether a call is certain to get the variables as the crontab has them.
+pub(in crate::crontab) fn sees_variables_of_crontab(job: &JobLine<'_>, call: &ShellStep) -> bool {
     // The words of a call within `sh -c` are none of the line's own.
     let position = |word: &ShellToken| {
         let at = job

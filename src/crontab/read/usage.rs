@@ -8,11 +8,11 @@ use crate::cli::{self, RunOptions, UnexpandedLine};
 
 /// The word itself may be a secret that was meant for a hook.
 const MISSING_PROGRAM: &str = "a word before -- runs as the job, and is no program in cron's PATH: \
-     give a switch no value and any other option one word, or put -- before that word if it is the job";
+     an option takes one word, and a switch takes none, so leave it out to turn it off";
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
 pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
-    let error = first_error(&command_line(arguments)).filter(clap::Error::use_stderr)?;
+    let error = first_error(arguments)?;
     // A substitution may stand for any number of words. So where there is one, only a mistake
     // in a word that is written out is certain.
     (!has_substitution_in_options(arguments) || blames_literal_word(&error))
@@ -24,15 +24,37 @@ pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
 pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Option<String> {
     let line = UnexpandedLine::parse(command_line(arguments))?;
     let error = line.stray_word()?.mistake()?;
-    // Without a further word, `true` is the job.
-    let mut further_words = arguments.iter().rev().take(line.job().len() - 1);
-    (!further_words.all(ShellToken::may_expand_to_nothing)).then(|| in_one_line(&error))
+    let (options, job) = arguments.split_at(arguments.len() - line.job().len());
+    // Unless `--` shows where the job begins, a substitution may have begun it, and the switch is the job's.
+    let may_be_within_job = has_substitution_in_options(options) && !line.job().contains(&"--");
+    let may_be_whole_job = job[1..].iter().all(ShellToken::may_expand_to_nothing);
+    (!may_be_within_job && !may_be_whole_job).then(|| in_one_line(&error))
+}
+
+/// Returns the usage error that dblock probably gives for arguments that are `expanded` as far as possible.
+/// It quotes only what is `written`, because a variable may hold a secret.
+pub(in crate::crontab) fn likely_refusal(
+    written: &[ShellToken],
+    expanded: &[ShellToken],
+) -> Option<String> {
+    let error = likely_error(expanded)?;
+    let text = in_one_line(&error);
+    if likely_error(written).is_some_and(|it| in_one_line(&it) == text) {
+        return Some(text);
+    }
+    Some(match (error.kind(), error.get(ContextKind::InvalidArg)) {
+        (ErrorKind::InvalidValue | ErrorKind::ValueValidation, Some(option)) => {
+            format!("with the crontab's variables, '{option}' has no valid value")
+        }
+        _ => "with the crontab's variables, its arguments are invalid; check their values, and that a \
+              value with spaces has double quotes around it in the entry".to_owned(),
+    })
 }
 
 /// Returns the usage error that dblock gives if each substitution stands for one good word.
-pub(in crate::crontab) fn likely_refusal(arguments: &[ShellToken]) -> Option<String> {
+fn likely_error(arguments: &[ShellToken]) -> Option<clap::Error> {
     if !has_substitution_in_options(arguments) {
-        return refusal(arguments);
+        return first_error(arguments);
     }
     let line = UnexpandedLine::parse(command_line(arguments))?;
     // A missing option is none of these, because a variable may bring it.
@@ -41,17 +63,16 @@ pub(in crate::crontab) fn likely_refusal(arguments: &[ShellToken]) -> Option<Str
             || blames_literal_word(error)
     };
     let error = line.error_beside(may_have_substitution);
-    let error = error.filter(is_written_out);
-    Some(in_one_line(
-        &error.or_else(|| line.stray_word()?.mistake())?,
-    ))
+    error
+        .filter(is_written_out)
+        .or_else(|| line.stray_word()?.mistake())
 }
 
 /// Returns the advice about arguments that are probably not meant as they are written. dblock gives
 /// it in a terminal, which an entry of a crontab never has.
 pub(in crate::crontab) fn likely_mistakes(
     arguments: &[ShellToken],
-    is_in_path: impl Fn(&str) -> bool,
+    is_missing_program: impl Fn(&str) -> bool,
 ) -> Vec<String> {
     let Some(line) = UnexpandedLine::parse(command_line(arguments)) else {
         return Vec::new();
@@ -59,7 +80,7 @@ pub(in crate::crontab) fn likely_mistakes(
     let mut advice = line.advice_on_months();
     if let Some(text) = line.stray_word().and_then(|word| word.advice()) {
         advice.push(text);
-    } else if name_before_separator(arguments, line.job()).is_some_and(|name| !is_in_path(name)) {
+    } else if name_before_separator(arguments, line.job()).is_some_and(is_missing_program) {
         advice.push(MISSING_PROGRAM.to_owned());
     }
     advice
@@ -77,15 +98,17 @@ fn command_line(arguments: &[ShellToken]) -> Vec<&str> {
     ["dblock"].into_iter().chain(words).collect()
 }
 
-/// Returns the error that dblock gives for a command line in which the shell replaces nothing.
-fn first_error(line: &[&str]) -> Option<clap::Error> {
+/// Returns the usage error that dblock gives if the shell replaces nothing.
+fn first_error(arguments: &[ShellToken]) -> Option<clap::Error> {
+    let line = command_line(arguments);
     let command = cli::command_for(line.get(1).copied().unwrap_or_default());
-    let matches = match command.try_get_matches_from(line) {
+    let matches = match command.try_get_matches_from(&line) {
         Ok(matches) => matches,
-        Err(error) => return Some(error),
+        // To clap, --help is an error too.
+        Err(error) => return Some(error).filter(clap::Error::use_stderr),
     };
     let mut run = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
-    run.check(line).err()
+    run.check(&line).err()
 }
 
 fn has_substitution_in_options(arguments: &[ShellToken]) -> bool {

@@ -46,10 +46,12 @@ fn a_usage_error_that_a_variable_causes_or_hides_is_pointed_out_and_is_no_mistak
         CALL --ttl $T --on-success curl -fsS u -- x     => unexpected argument '-f'
         CALL --ttl $T --once --shared -- x              => cannot be used with
         CALL -q true $MORE                              => probably exit with 64: -q takes no value
+        CALL --ttl $(cat rest) -q true x                => probably exit with 64: -q takes no value
+        0 2 * * * . /env; dblock run -k k npm x -- y    =>
         CALL --ttl $T --timeout $(cat f) $MORE -- x     =>
         0 2 * * * dblock run --ttl $T $KEY -- x         =>
-        T=5x\nCALL --ttl $T -- x                        => invalid value '5x'
-        T=5m\nCALL --ttl ${T}m -- x                     => invalid value '5mm'
+        T=5x\nCALL --ttl $T -- x                        => '--ttl <D>' has no valid value
+        T=5m\nCALL --ttl ${T}m -- x                     => '--ttl <D>' has no valid value
         T=5M\nCALL --timeout $T -- x                    => --timeout 5M counts in months
         T=5m # five\nCALL --ttl $T -- x                 => a word before -- runs as the job
         P=sh ping\nCALL --on-success $P -- x            => --on-success takes one word
@@ -94,5 +96,18 @@ fn true_behind_a_switch_is_a_mistake_where_that_is_certain() {
         if !words.is_empty() {
             assert_eq!(advice_for(&text), [], "{text}");
         }
+    }
+}
+
+#[test]
+fn the_value_of_a_variable_is_not_quoted_in_a_usage_error() {
+    for arguments in [
+        "alert --command page $TOKEN",
+        "run -k k --on-failure page -t $TOKEN -- x",
+    ] {
+        let advice = advice_for(&format!("TOKEN=1sesame\n0 2 * * * dblock {arguments}\n"));
+        let notes = Vec::from_iter(advice.into_iter().map(|it| it.note));
+        assert_one_note(&notes, "probably exit with 64", arguments);
+        assert!(!notes[0].text.contains("sesame"), "{notes:?}");
     }
 }
