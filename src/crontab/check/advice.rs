@@ -82,7 +82,7 @@ fn describe(wrong: &WrongStatus) -> String {
         Cause::Handled { job, by } => {
             format!("if {job} fails, dblock sees the exit status of {by}, {HIDDEN}")
         }
-        Cause::Hidden { job } => {
+        Cause::Hidden { job } | Cause::Assigned { job } => {
             format!("the exit status of the command is 0 even if {job} fails, {HIDDEN}")
         }
         Cause::Trap { job } => {
@@ -258,6 +258,13 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             return format!(
                 "if {job} succeeds and prints something in each good run, keep the key, and write \
                  the loop with these braces: {{ list=$(…) {joint} for … in ${{list:?}}; do …; done; }}"
+            );
+        }
+        // Any other command may be the job, so none of them must stop counting.
+        Cause::Assigned { job } => {
+            return format!(
+                "if a failure of {job} is to count, keep the key, and move the command into a script \
+                 that also fails whenever {job} has failed"
             );
         }
         Cause::Trap { .. } => {

@@ -235,11 +235,16 @@ pub(in crate::crontab) fn captured(tokens: &[ShellToken]) -> Option<&str> {
     if tokens.iter().any(ShellToken::is_control) || !earlier.iter().all(is_setting) {
         return None;
     }
-    let command = assigned_command(last)?;
-    let (_, rest) = command.rsplit_once("2>&1")?;
-    // As in `ok=$(CHECK >/dev/null 2>&1 && echo yes)`.
-    let goes_on = [";", "&&", "||"].iter().any(|it| rest.contains(it));
-    (!goes_on).then_some(command)
+    // The last pipeline of `ok=$(CHECK >/dev/null 2>&1 && echo yes)` has none.
+    assigned_command(last).filter(|command| last_pipeline(command).contains("2>&1"))
+}
+
+/// Returns what follows the last `;`, `&&` or `||` within a command.
+pub(in crate::crontab) fn last_pipeline(command: &str) -> &str {
+    let command = command.trim_end_matches([' ', ';']);
+    let tokens = shell::tokens(command).unwrap_or_default();
+    let operator = tokens.iter().rfind(|it| it.is(&[";", "&&", "||"]));
+    &command[operator.map_or(0, |it| it.span.end)..]
 }
 
 /// Returns the tokens of a captured command, behind the `reserved` words such as `if` that precede it.

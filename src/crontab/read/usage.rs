@@ -8,7 +8,7 @@ use crate::cli::{self, RunOptions, UnexpandedLine};
 
 /// The word itself may be a secret that was meant for a hook.
 const MISSING_PROGRAM: &str = "a word before -- runs as the job, and is no program in cron's PATH: \
-     an option takes one word, and a switch takes none, so leave it out to turn it off";
+     write a value as one word, such as 30m; a switch takes no value, and is on whenever it is given";
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
 pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {

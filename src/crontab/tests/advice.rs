@@ -5,6 +5,7 @@ mod new_entries;
 mod real_shell;
 mod remarks;
 mod requests;
+mod substitutions;
 mod undoing;
 
 use super::*;

@@ -74,7 +74,9 @@ pub(in crate::crontab) fn wrong_status(
     if context.cause.is_none() {
         let list = (context.program_behind_list.take()).map(|job| Cause::ListOfLoop { job });
         let request = || hidden_http_error(locked.command);
-        (context.cause, context.obstacle) = (list.or_else(request), Some(Obstacle::UnclearIntent));
+        let assigned = (context.assigned_program.take()).map(|job| Cause::Assigned { job });
+        context.cause = list.or_else(request).or(assigned);
+        context.obstacle = Some(Obstacle::UnclearIntent);
     }
     let cause = context.cause?;
     let needs_on_success = context.hook.is_some() && context.obstacle.is_none();

@@ -9,6 +9,8 @@ pub(in crate::crontab) enum Cause {
     Handled { job: String, by: String },
     /// A dry run succeeds although the job fails, and none of the other causes explains that.
     Hidden { job: String },
+    /// The same for the program in `NAME=$(PROGRAM)`, which may only compute a value.
+    Assigned { job: String },
     /// A trap for EXIT exits with the status of one of its own commands.
     Trap { job: String },
     /// A loop has the status of its last round.

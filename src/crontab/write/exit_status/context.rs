@@ -15,6 +15,8 @@ pub(super) struct Context<'a> {
     pub assumptions: Assumptions,
     /// The program whose failure leaves a loop without its list.
     pub program_behind_list: Option<String>,
+    /// The program in `NAME=$(PROGRAM)` whose failure is lost.
+    pub assigned_program: Option<String>,
     /// The command for `--on-success`.
     pub hook: Option<String>,
 }
@@ -30,6 +32,7 @@ impl<'a> Context<'a> {
             obstacle: None,
             assumptions: Assumptions::default(),
             program_behind_list: None,
+            assigned_program: None,
             hook: None,
         }
     }

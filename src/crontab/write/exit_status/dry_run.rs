@@ -77,6 +77,12 @@ pub(super) fn failure_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> 
     effect_of_failure(script, job) >= Effect::FailsAtOnce
 }
 
+/// Returns whether the script then succeeds without meaning to, even if a test of the job's output fails too.
+pub(super) fn failure_is_always_lost(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    effect_of_failure(script, job) < Effect::Meant
+        && (bad_runs(script, job, usize::MAX).iter()).all(|run| run.status == 0)
+}
+
 /// Returns the offsets and the programs of the other commands that run if the pipeline at the beginning of `job` fails
 /// in these rounds.
 pub(super) fn commands_that_run(

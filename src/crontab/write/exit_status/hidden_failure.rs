@@ -10,7 +10,7 @@ use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with very many must not be tried to its end.
-const PROGRAMS_MAX: usize = 8;
+pub(super) const PROGRAMS_MAX: usize = 8;
 
 /// Returns the job of a script that succeeds although this has failed, unless its author has said that it should.
 pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option<&'a Pipeline<'t>> {

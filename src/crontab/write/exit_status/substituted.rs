@@ -1,12 +1,17 @@
 //! A script whose only work stands in a command substitution, as in `out=$(JOB) || echo "$out"`.
 //!
 //! The rules take such a substitution for a mere value, and so would take a ping after it for the job.
-//! In `token=$(login) && curl …` that is even right. So such a script never gets a new entry.
+//! In `token=$(login) && curl …` that is even right. So such a script never gets a new entry, and its
+//! own remark comes only if there is no other.
 
+use super::dry_run::failure_is_always_lost;
+use super::hidden_failure::PROGRAMS_MAX;
+use super::main_program::innermost_pipelines;
 use super::work::{may_be_job, role_without_condition};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
-use crate::crontab::read::steps::{ShellStep, all_steps, assigned_command};
+use crate::crontab::read::steps::{ShellStep, all_steps, assigned_command, last_pipeline};
+use crate::crontab::read::syntax::{AndOr, Pipeline};
 
 pub(super) fn may_have_substituted_job(script: &[ShellToken]) -> bool {
     // The `$(hostname)` in an argument is no job.
@@ -21,29 +26,35 @@ pub(super) fn may_have_substituted_job(script: &[ShellToken]) -> bool {
     script.iter().any(has_work) && !all_steps(script).iter().any(may_be_job)
 }
 
-/// Makes the rules see the user's own programs whose output is assigned to a variable, unless a request may
-/// be the job. They follow a command that has `2>&1`, which changes no status.
-pub(super) fn mark_as_captured(script: &mut [ShellToken]) {
-    if all_steps(script).iter().any(|it| it.is_one_of("curl wget")) {
-        return;
+/// Returns the user's own program in `NAME=$(PROGRAM)`, if the script does no other work in a good run, and
+/// succeeds although that program has failed.
+pub(super) fn assigned_program_with_hidden_failure(script: &[AndOr<'_>]) -> Option<ShellStep> {
+    let pipelines = script.iter().flat_map(|it| &it.pipelines);
+    let mut of_good_run = pipelines.filter(|it| !it.runs_on_failure);
+    if of_good_run.any(|it| all_steps(it.tokens).iter().any(may_be_job)) {
+        return None;
     }
-    for word in script {
-        let command = assigned_command(word).map(|it| it.trim_end_matches([' ', ';']));
-        if let Some(command) = command.filter(|it| ends_in_own_program(it))
-            && let Some((name, _)) = word.text.split_once('=')
-        {
-            word.text = format!("{name}=$({command} 2>&1)");
+    let pipelines = innermost_pipelines(script).into_iter();
+    let assignments = pipelines.filter_map(|it| Some((it, assigned_program(it)?)));
+    let mut first = None;
+    for (assignment, program) in assignments.take(PROGRAMS_MAX) {
+        // If one failure counts, that program is the job, and the others compute values.
+        if !failure_is_always_lost(script, assignment.tokens) {
+            return None;
         }
+        first.get_or_insert(program);
     }
+    first
 }
 
-/// A command such as `JOB; echo $?` or `CHECK && echo yes` does not, and passes its result on as a text.
-fn ends_in_own_program(command: &str) -> bool {
-    let tokens = shell::tokens(command).unwrap_or_default();
-    let last_pipeline = tokens.rsplit(|it| it.is(&[";", "&&", "||"])).next();
-    all_steps(last_pipeline.unwrap_or_default())
-        .iter()
-        .any(is_own)
+/// Only the last pipeline of the substitution counts: `$(JOB; echo $?)` passes the result on as a text.
+fn assigned_program(pipeline: &Pipeline<'_>) -> Option<ShellStep> {
+    if !all_steps(pipeline.tokens).is_empty() {
+        return None;
+    }
+    let word = pipeline.tokens.iter().rfind(|it| it.is_assignment())?;
+    let tokens = shell::tokens(last_pipeline(assigned_command(word)?))?;
+    all_steps(&tokens).into_iter().find(is_own)
 }
 
 fn is_own(step: &ShellStep) -> bool {

@@ -7,11 +7,11 @@ use super::super::counted_ping::{CountedPing, counted_ping};
 use super::super::dry_run::{failure_fails_script, is_lost_in_trap};
 use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_failure};
 use super::super::main_program::innermost_pipelines;
-use super::super::names::{first_program, main_program};
+use super::super::names::{first_program, main_program, name_of};
 use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
 use super::super::settled::ignores_failure_at;
 use super::super::sourced::position_of_sourced_job;
-use super::super::substituted::{mark_as_captured, may_have_substituted_job};
+use super::super::substituted::{assigned_program_with_hidden_failure, may_have_substituted_job};
 use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script};
 use crate::crontab::read::errexit::mark_errexit;
@@ -59,7 +59,6 @@ impl<'s, 'a> Script<'s, 'a> {
             self.give_up(Obstacle::TooIntricate);
         }
         if may_have_substituted_job(&tokens) {
-            mark_as_captured(&mut tokens);
             self.give_up(Obstacle::TooIntricate);
         }
         let Some(mut list) = syntax::parse(&tokens).filter(|_| self.depth < DEPTH_MAX) else {
@@ -137,6 +136,7 @@ impl<'s, 'a> Script<'s, 'a> {
         self.look_for_other_pipe();
         self.look_for_other_hidden_failure();
         self.look_for_other_counted_ping();
+        self.note_assigned_program();
     }
 
     /// Looks for a wrong status within each `NAME=$(COMMAND 2>&1)`, which the other rules take for one program.
@@ -196,6 +196,13 @@ impl<'s, 'a> Script<'s, 'a> {
             && let Some(CountedPing { job, ping }) = counted_ping(self.commands, self.has_pipefail)
         {
             self.leave_to_user(Cause::Ping { job, by: ping });
+        }
+    }
+
+    fn note_assigned_program(&mut self) {
+        if let Some(step) = assigned_program_with_hidden_failure(self.commands) {
+            let program = name_of(Some(&step));
+            self.context.assigned_program.get_or_insert(program);
         }
     }
 
