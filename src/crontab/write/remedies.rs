@@ -83,7 +83,10 @@ pub(super) fn warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String>
 pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
     match doubt {
         Doubt::EndsIn(_) => {
-            format!("put '# dblock: {ACCEPT_FILTER}' above it, and convert again")
+            format!(
+                "unless that status is also how a failure shows, put '# dblock: {ACCEPT_FILTER}' \
+                 above it, and convert again"
+            )
         }
         Doubt::LooksForItself(_) => remedy(doubt),
         Doubt::Dispatcher => {
