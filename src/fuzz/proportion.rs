@@ -55,6 +55,8 @@ mysql «-p№ »
 find «-exec a {} + »
 cd «a»; «b;»
 «a »; «[ "$(date )" ] || »b
+«a=$(./b); »./c | d
+./c «$(./b) »| d
 cron.php?«k=v,»
 a «'echo x№ | mysql -p' »
 echo «a »| mysql -p

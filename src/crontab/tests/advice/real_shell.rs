@@ -19,6 +19,21 @@ const PLACES: &str = "
     { @; date; } | logger
     for d in a b; do @ $d; done";
 
+/// Each `@` stands for a job whose output the command uses.
+const SUBSTITUTIONS: &str = r#"
+    out=$(@)
+    out=$(@) || echo failed
+    out=`@` || exit 1
+    out=$(@); logger "$out"
+    out="result: $(@)"; s=$?; echo "$out"; exit $s
+    out=$(@ | logger)
+    out=$(@; date)
+    out=$(@) day=$(date)
+    out=$(echo "$(@)")
+    ( out=$(@) ); date
+    export out=$(@)
+    logger "$(@)""#;
+
 /// The stand-ins for the programs print their names, and fail if `$failing` names them. In the last
 /// round of a loop they succeed, because any loop has the status of that one.
 const STAND_INS: &str = r#"
@@ -105,4 +120,31 @@ fn a_command_without_a_remark_and_an_entry_to_write_instead_tell_the_truth() {
         }
     }
     assert!(new_entries >= 50, "only {new_entries} new entries");
+}
+
+#[test]
+fn an_entry_to_write_instead_hides_no_job_in_a_substitution_without_saying_so() {
+    let lines = |text: &'static str| text.trim().lines().map(str::trim);
+    let (mut true_entries, mut stated_conditions) = (0, 0);
+    for first in lines(PLACES).map(|it| it.replace('@', "/opt/first")) {
+        for second in lines(SUBSTITUTIONS).map(|it| it.replace('@', "/opt/second")) {
+            for command in [format!("{first}; {second}"), format!("{second}; {first}")] {
+                let Some(advice) = advice_for(&converted_entry(&command)).pop() else {
+                    continue;
+                };
+                let Some(entry) = advice.entry else { continue };
+                let remark = advice.note.text;
+                let is_stated = remark.contains("a failure of second may still count as a success");
+                let is_hidden = run(&script_of(&entry), "second").has_succeeded;
+                assert_eq!(is_stated, is_hidden, "{remark} {entry}");
+                stated_conditions += usize::from(is_stated);
+                true_entries += usize::from(!is_stated);
+            }
+        }
+    }
+    assert!(true_entries >= 10, "only {true_entries} true entries");
+    assert!(
+        stated_conditions >= 10,
+        "only {stated_conditions} conditions"
+    );
 }

@@ -59,3 +59,36 @@ fn a_job_that_may_stand_in_a_substitution_gets_no_new_entry() {
         day=$(/opt/day); JOB $day                          =>"#;
     assert_remarks(table);
 }
+
+#[test]
+fn a_second_job_in_a_substitution_is_not_left_hidden() {
+    let table = r#"
+        /opt/prep; m=$(JOB) || echo no                     => job may be one of them
+        /opt/prep; m=$(JOB); echo "$m" | mail ops          => job may be one of them
+        /opt/prep | ts; m=$(JOB | tail; date)              => job may be one of them
+        /opt/prep; sh -c 'm=$(JOB)'; date                  => job may be one of them
+        sh -c '/opt/prep; m=$(JOB); echo $m' >log          => job may be one of them
+        /opt/check || m=$(JOB)                             => job may be one of them
+        /opt/prep || exit; m=$(JOB) || echo no             => if a failure of job is to count
+        set -e; /opt/prep; m=$(JOB) || echo no             => if a failure of job is to count
+        /opt/prep; m=$(JOB)                                => good run, write instead
+        /opt/prep | ts; m=$(JOB) || true                   => good run, write instead
+        /opt/prep && m=$(JOB) && echo "$m"                 =>
+        JOB; s=$?; n=$(/opt/count); echo $n; exit $s       =>
+        [ -f done ] || { day=$(/opt/day); JOB $day; }      =>"#;
+    assert_remarks(table);
+}
+
+#[test]
+fn a_new_entry_names_a_program_that_computes_a_value_if_its_failure_is_lost() {
+    let table = r#"
+        day=$(/opt/day); JOB $day | gzip                   => a failure of day may still count
+        JOB "$(/opt/day)" "$(/opt/day)" | gzip             => a failure of day may still count
+        DAY=$(/opt/day) JOB | gzip                         => a failure of day may still count
+        /opt/prep; echo "$(JOB)" | mail ops                => a failure of job may still count
+        /opt/prep; m=$(rsync a b) || echo no               => a failure of rsync may still count
+        day=$(/opt/day) && JOB $day | gzip                 => good run, write instead
+        sh -c 'day=$(/opt/day) && JOB $day | gzip' >log    => good run, write instead
+        day=$(date); JOB $day $(hostname) | gzip           => good run, write instead"#;
+    assert_remarks(table);
+}

@@ -51,7 +51,7 @@ pub(super) fn pipe_with_hidden_failure<'a, 't>(
 }
 
 /// As in `JOB; s=$?`.
-fn is_status_saved(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+pub(super) fn is_status_saved(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
     let end = span_of(program.tokens).end;
     let mut later = (script.iter().flat_map(|it| it.tokens)).skip_while(|it| it.span.start < end);
     (later.find(|it| it.is_word()))

@@ -6,6 +6,7 @@ mod loops;
 mod nested;
 mod pipelines;
 mod shell_calls;
+mod substitutions;
 
 use std::ops::Range;
 

@@ -1,17 +1,16 @@
-//! A script whose only work stands in a command substitution, as in `out=$(JOB) || echo "$out"`.
+//! A job that stands in a command substitution, as in `out=$(JOB) || echo "$out"`.
 //!
 //! The rules take such a substitution for a mere value, and so would take a ping after it for the job.
-//! In `token=$(login) && curl …` that is even right. So such a script never gets a new entry, and its
-//! own remark comes only if there is no other.
+//! In `token=$(login) && curl …` that is even right. So a script without other work never gets a new entry,
+//! and the remark about a substitution comes only if there is no other.
 
 use super::dry_run::failure_is_always_lost;
-use super::hidden_failure::PROGRAMS_MAX;
-use super::main_program::innermost_pipelines;
-use super::work::{may_be_job, role_without_condition};
-use crate::crontab::judge::roles::Role;
+use super::hidden_failure::{PROGRAMS_MAX, is_status_saved};
+use super::main_program::{and_ors_at_any_depth, innermost_pipelines, pipelines_with_work};
+use super::work::{is_own, may_be_job};
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, all_steps, assigned_command, last_pipeline};
-use crate::crontab::read::syntax::{AndOr, Pipeline};
+use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 pub(super) fn may_have_substituted_job(script: &[ShellToken]) -> bool {
     // The `$(hostname)` in an argument is no job.
@@ -26,18 +25,33 @@ pub(super) fn may_have_substituted_job(script: &[ShellToken]) -> bool {
     script.iter().any(has_work) && !all_steps(script).iter().any(may_be_job)
 }
 
-/// Returns the user's own program in `NAME=$(PROGRAM)`, if the script does no other work in a good run, and
-/// succeeds although that program has failed.
+/// Returns whether any work follows an assignment in a good run, and so may need its value.
+pub(super) fn precedes_work(assignment: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+    let follows = |it: &&Pipeline<'_>| span_of(it.tokens).start >= span_of(assignment.tokens).end;
+    let and_ors = and_ors_at_any_depth(script).into_iter();
+    let later = and_ors.flat_map(|it| &it.pipelines).filter(follows);
+    let handlers = later.filter(|it| it.runs_on_failure);
+    let handlers = Vec::from_iter(handlers.map(|it| span_of(it.tokens)));
+    let is_in_handler =
+        |it: &Pipeline<'_>| (handlers.iter()).any(|span| span.contains(&span_of(it.tokens).start));
+    let mut later = innermost_pipelines(script).into_iter().filter(follows);
+    later.any(|it| all_steps(it.tokens).iter().any(may_be_job) && !is_in_handler(it))
+}
+
+/// Returns the user's own program in `NAME=$(PROGRAM)`, if no other work follows it in a good run, and the
+/// script succeeds although that program has failed.
 pub(super) fn assigned_program_with_hidden_failure(script: &[AndOr<'_>]) -> Option<ShellStep> {
-    let pipelines = script.iter().flat_map(|it| &it.pipelines);
-    let mut of_good_run = pipelines.filter(|it| !it.runs_on_failure);
-    if of_good_run.any(|it| all_steps(it.tokens).iter().any(may_be_job)) {
-        return None;
-    }
     let pipelines = innermost_pipelines(script).into_iter();
     let assignments = pipelines.filter_map(|it| Some((it, assigned_program(it)?)));
+    let mut assignments = Vec::from_iter(assignments.take(PROGRAMS_MAX));
+    assignments.retain(|(assignment, _)| !precedes_work(assignment, script));
+    // In `JOB; s=$?; n=$(COUNT); …; exit $s`, the author has chosen the job.
+    let work = pipelines_with_work(script);
+    if assignments.is_empty() || work.last().is_some_and(|it| is_status_saved(it, script)) {
+        return None;
+    }
     let mut first = None;
-    for (assignment, program) in assignments.take(PROGRAMS_MAX) {
+    for (assignment, program) in assignments {
         // If one failure counts, that program is the job, and the others compute values.
         if !failure_is_always_lost(script, assignment.tokens) {
             return None;
@@ -55,10 +69,6 @@ fn assigned_program(pipeline: &Pipeline<'_>) -> Option<ShellStep> {
     let word = pipeline.tokens.iter().rfind(|it| it.is_assignment())?;
     let tokens = shell::tokens(last_pipeline(assigned_command(word)?))?;
     all_steps(&tokens).into_iter().find(is_own)
-}
-
-fn is_own(step: &ShellStep) -> bool {
-    role_without_condition(step) == Role::Job
 }
 
 fn steps_in(word: &ShellToken) -> Vec<ShellStep> {

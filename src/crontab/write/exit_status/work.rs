@@ -19,8 +19,13 @@ pub(super) fn role_without_condition(step: &ShellStep) -> Role {
     role_of_step(&step.without_condition(), false)
 }
 
+/// Returns whether a step is a program of the user's, and not one of the system.
+pub(super) fn is_own(step: &ShellStep) -> bool {
+    role_without_condition(step) == Role::Job
+}
+
 pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
-    (all_steps(pipeline.tokens).iter()).any(|step| role_without_condition(step) == Role::Job)
+    all_steps(pipeline.tokens).iter().any(is_own)
 }
 
 pub(super) fn is_likely_job(pipeline: &Pipeline<'_>) -> bool {

@@ -20,7 +20,7 @@ use crate::crontab::read::steps::{ShellCall, ShellStep, all_steps, captured, she
 use crate::crontab::read::syntax;
 
 /// How deeply scripts within scripts are followed.
-const DEPTH_MAX: usize = 4;
+pub(super) const DEPTH_MAX: usize = 4;
 
 /// Each captured command takes dry runs of its own, so a script with very many must not be tried to its end.
 const CAPTURES_MAX: usize = 8;
@@ -46,7 +46,9 @@ impl<'s, 'a> Script<'s, 'a> {
         } else {
             script.indirect_job(&tokens);
         }
-        script.rewritten()
+        let command = script.rewritten();
+        script.verify_substitutions(&command);
+        command
     }
 
     /// Rewrites the script of `SHELL -c SCRIPT`.
@@ -266,14 +268,14 @@ impl<'s, 'a> Script<'s, 'a> {
 }
 
 /// A captured command has a shell of its own, so its options do not count.
-fn sets_pipefail(script: &[ShellToken]) -> bool {
+pub(super) fn sets_pipefail(script: &[ShellToken]) -> bool {
     let sets_it =
         |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");
     steps(script).iter().any(sets_it)
 }
 
 /// Their texts have `$?` for `${?}` too, so that no rule has to know both spellings.
-fn tokens_of_script(script: &str) -> Vec<ShellToken> {
+pub(super) fn tokens_of_script(script: &str) -> Vec<ShellToken> {
     let mut tokens = shell::tokens(script).unwrap_or_default();
     for word in tokens
         .iter_mut()
