@@ -178,6 +178,33 @@ pub(in crate::crontab) fn substitutions(word: &str) -> Vec<Vec<ShellToken>> {
     commands
 }
 
+/// Returns the commands in `$(…)` or between backquotes that the shell runs for a text which still has its
+/// quotes, also those within `${…}` and `$((…))`.
+pub(in crate::crontab) fn substitutions_as_written(text: &str) -> Vec<&str> {
+    let mut commands = Vec::new();
+    let mut letters = text.char_indices().peekable();
+    let mut quote = None;
+    while let Some((at, letter)) = letters.next() {
+        let rest = &text[at..];
+        let begins_command = letter == '`' || (rest.starts_with("$(") && !rest.starts_with("$(("));
+        match (quote, letter) {
+            (None, '\'' | '"') => quote = Some(letter),
+            (Some(open), _) if open == letter => quote = None,
+            (None | Some('"'), '\\') => drop(letters.next()),
+            (None | Some('"'), _) if begins_command => {
+                if skip_substitution(letter, &mut letters, 0).is_none() {
+                    break;
+                }
+                let start = at + if letter == '`' { 1 } else { 2 };
+                let end = letters.peek().map_or(text.len(), |(end, _)| *end);
+                commands.push(&text[start..end - 1]);
+            }
+            _ => {}
+        }
+    }
+    commands
+}
+
 /// Quotes a text as one word. It adds no backslash, because crons differ in what they make of one.
 pub(in crate::crontab) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\"'\"'"))

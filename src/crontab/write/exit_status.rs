@@ -15,6 +15,7 @@ mod hook;
 mod http_error;
 mod later;
 mod loop_list;
+mod lost_in_substitutions;
 mod main_program;
 mod names;
 mod pipefail;
@@ -31,6 +32,7 @@ mod work;
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
 use self::context::Context;
 use self::http_error::hidden_http_error;
+use self::lost_in_substitutions::lost_in_substitutions;
 use self::script::Script;
 use crate::crontab::host::{CronHost, need_of_shell};
 use crate::crontab::judge::doubts::is_dispatcher;
@@ -78,6 +80,9 @@ pub(in crate::crontab) fn wrong_status(
         context.cause = list.or_else(request).or(assigned);
         context.obstacle = Some(Obstacle::UnclearIntent);
     }
+    if context.obstacle.is_none() {
+        context.obstacle = verify_substitutions(&command, &mut context).err();
+    }
     let cause = context.cause?;
     let needs_on_success = context.hook.is_some() && context.obstacle.is_none();
     let entry = match context.obstacle {
@@ -99,6 +104,23 @@ pub(in crate::crontab) fn wrong_status(
         assumptions: context.assumptions,
         needs_on_success,
     })
+}
+
+/// The rules take a substitution for a mere value. But in `JOB; out=$(JOB2) || echo "$out"` it is a second job, and
+/// a new `command` that keeps only the status of the first would look like a cure. The warning names any other
+/// program whose failure gets lost in a substitution.
+fn verify_substitutions(command: &str, context: &mut Context<'_>) -> Result<(), Obstacle> {
+    if let Some(job) = context.assigned_program.take() {
+        return Err(Obstacle::StillHidden { job });
+    }
+    let lost = lost_in_substitutions(command, context.hook.as_deref())?;
+    let hidden = &mut context.assumptions.stay_hidden;
+    for program in lost.into_iter().chain(context.program_behind_list.take()) {
+        if !hidden.contains(&program) {
+            hidden.push(program);
+        }
+    }
+    Ok(())
 }
 
 /// Returns the command as a conversion would write it, which may no longer need a shell.

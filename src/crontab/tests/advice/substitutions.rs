@@ -65,30 +65,57 @@ fn a_second_job_in_a_substitution_is_not_left_hidden() {
     let table = r#"
         /opt/prep; m=$(JOB) || echo no                     => job may be one of them
         /opt/prep; m=$(JOB); echo "$m" | mail ops          => job may be one of them
-        /opt/prep | ts; m=$(JOB | tail; date)              => job may be one of them
-        /opt/prep; sh -c 'm=$(JOB)'; date                  => job may be one of them
         sh -c '/opt/prep; m=$(JOB); echo $m' >log          => job may be one of them
-        /opt/check || m=$(JOB)                             => job may be one of them
+        /opt/list | while read d; do m=$(JOB $d); done     => job may be one of them
+        /opt/check || m=$(JOB)                             => if check is the job
         /opt/prep || exit; m=$(JOB) || echo no             => if a failure of job is to count
         set -e; /opt/prep; m=$(JOB) || echo no             => if a failure of job is to count
+        for d in a b; do m=$(JOB $d); done                 => if a failure of job is to count
+        m=$(JOB); if [ $? != 0 ]; then /opt/notify; fi     => if a failure of job is to count
+        n=$(JOB | wc -l) && curl -f u/$n                   => if a failure of job is to count
+        set -o pipefail; n=$(JOB | wc -l) && curl -f u/$n  =>
+        n=$(JOB | wc -l) || true                           =>
+        /opt/prep | ts; n=$(JOB | wc -l)                   => good run, write instead
         /opt/prep; m=$(JOB)                                => good run, write instead
         /opt/prep | ts; m=$(JOB) || true                   => good run, write instead
-        /opt/prep && m=$(JOB) && echo "$m"                 =>
-        JOB; s=$?; n=$(/opt/count); echo $n; exit $s       =>
-        [ -f done ] || { day=$(/opt/day); JOB $day; }      =>"#;
+        /opt/prep && m=$(JOB) && echo "$m"                 =>"#;
     assert_remarks(table);
 }
 
 #[test]
-fn a_new_entry_names_a_program_that_computes_a_value_if_its_failure_is_lost() {
+fn a_program_that_computes_a_value_is_not_taken_for_a_second_job() {
+    let table = r#"
+        JOB; s=$?; rm tmp; n=$(/opt/count); echo $n; exit $s =>
+        JOB || { s=$?; m=$(/opt/why); logger $m; exit $s; } =>
+        [ -f done ] || { day=$(/opt/day); JOB $day; }      =>
+        day=$(/opt/day); [ -f $day ] || JOB $day           =>
+        JOB | ts; s=$?; n=$(/opt/count); echo $n; exit $s  => a failure of count may still count
+        JOB; n=$(/opt/count || true); echo $n              => good run, write instead"#;
+    assert_remarks(table);
+}
+
+#[test]
+fn a_new_entry_names_each_program_whose_failure_is_lost_in_a_substitution() {
     let table = r#"
         day=$(/opt/day); JOB $day | gzip                   => a failure of day may still count
-        JOB "$(/opt/day)" "$(/opt/day)" | gzip             => a failure of day may still count
+        JOB "$(/opt/day)" `/opt/day` | gzip                => a failure of day may still count
         DAY=$(/opt/day) JOB | gzip                         => a failure of day may still count
+        JOB "${DAY:-$(/opt/day)}" | gzip                   => a failure of day may still count
+        JOB $(( $(/opt/day) - 1 )) | gzip                  => a failure of day may still count
+        { JOB; date; } >>log-$(/opt/day)                   => a failure of day may still count
+        bash -c "day=$(/opt/day) && JOB | gzip"            => a failure of day may still count
+        JOB && curl https://a/$(/opt/day)                  => a failure of day may still count
+        d=$(/opt/day); [ $d = 1 ] || exit 0; JOB | ts      => a failure of day may still count
+        for d in $(psql -l); do JOB $d | gzip >$d; done    => a failure of psql may still count
         /opt/prep; echo "$(JOB)" | mail ops                => a failure of job may still count
+        /opt/prep | ts; m=$(JOB; date)                     => a failure of job may still count
+        /opt/prep; sh -c 'm=$(JOB)'; date                  => a failure of job may still count
+        /opt/list | xargs sh -c 'm=$(JOB); echo $m'        => a failure of job may still count
         /opt/prep; m=$(rsync a b) || echo no               => a failure of rsync may still count
         day=$(/opt/day) && JOB $day | gzip                 => good run, write instead
         sh -c 'day=$(/opt/day) && JOB $day | gzip' >log    => good run, write instead
-        day=$(date); JOB $day $(hostname) | gzip           => good run, write instead"#;
+        file=$(mktemp); JOB $file $(hostname) | gzip       => good run, write instead
+        JOB '`/opt/a`'$N "\$(/opt/b) $N" | gzip            => good run, write instead
+        env $(cat .env | xargs) JOB | logger               => not of the command with $(…),"#;
     assert_remarks(table);
 }

@@ -77,10 +77,21 @@ pub(super) fn failure_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> 
     effect_of_failure(script, job) >= Effect::FailsAtOnce
 }
 
-/// Returns whether the script then succeeds without meaning to, even if a test of the job's output fails too.
-pub(super) fn failure_is_always_lost(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
-    effect_of_failure(script, job) < Effect::Meant
-        && (bad_runs(script, job, usize::MAX).iter()).all(|run| run.status == 0)
+/// The same even if the later rounds of a loop succeed.
+pub(super) fn failure_of_any_round_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    failure_fails_script(script, job) && !only_last_round_counts(script, job)
+}
+
+/// Returns whether the script may succeed after that failure without meaning to, even if a test of the job's
+/// output fails too.
+pub(super) fn failure_gets_lost(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    let is_always_lost = effect_of_failure(script, job) < Effect::Meant
+        && (bad_runs(script, job, usize::MAX).iter()).all(|run| run.status == 0);
+    is_always_lost || only_last_round_counts(script, job)
+}
+
+fn only_last_round_counts(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    failure_counts(script, job, Rounds::All) && !failure_counts(script, job, Rounds::First)
 }
 
 /// Returns the offsets and the programs of the other commands that run if the pipeline at the beginning of `job` fails
@@ -97,6 +108,17 @@ pub(super) fn commands_that_run(
     };
     let runs = bad_runs(script, job, failing_calls);
     Vec::from_iter(runs.into_iter().flat_map(|run| run.commands))
+}
+
+/// Returns those of them that run only if it fails, other than those that just pass its status on.
+pub(super) fn reactions_to_failure(
+    script: &[AndOr<'_>],
+    job: &[ShellToken],
+) -> Vec<(usize, String)> {
+    let in_good_run = commands_that_run(script, job, None);
+    let mut commands = commands_that_run(script, job, Some(Rounds::All));
+    commands.retain(|it| !in_good_run.contains(it) && it.1 != "exit");
+    commands
 }
 
 /// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.

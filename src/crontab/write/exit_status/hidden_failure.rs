@@ -3,6 +3,7 @@
 use super::dry_run::{Effect, effect_of_failure, failure_fails_script};
 use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::settled::ignores_failure_at;
+use super::variables::saves_status;
 use super::work::is_own_program;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, substitutions};
@@ -51,11 +52,10 @@ pub(super) fn pipe_with_hidden_failure<'a, 't>(
 }
 
 /// As in `JOB; s=$?`.
-pub(super) fn is_status_saved(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+fn is_status_saved(program: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
     let end = span_of(program.tokens).end;
     let mut later = (script.iter().flat_map(|it| it.tokens)).skip_while(|it| it.span.start < end);
-    (later.find(|it| it.is_word()))
-        .is_some_and(|word| word.is_assignment() && word.text.ends_with("=$?"))
+    later.find(|it| it.is_word()).is_some_and(saves_status)
 }
 
 /// A dry run does not follow a status through `s=$(JOB; echo $?)`.

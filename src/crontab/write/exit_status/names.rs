@@ -66,6 +66,10 @@ pub(super) fn name_of(step: Option<&ShellStep>) -> String {
     let Some(step) = step else {
         return "a command of the shell".to_owned();
     };
+    // As in `env $(cat .env) JOB` and `$(which php) SCRIPT`. A part of that text would be no name.
+    if step.program().ends_with([')', '`']) {
+        return "the command with $(…)".to_owned();
+    }
     let file = step.script().rsplit('/').next().unwrap_or_default();
     let is_file_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
     if file.contains('.') && file.chars().all(is_file_name) {

@@ -5,7 +5,7 @@ use crate::crontab::host::CronHost;
 use crate::crontab::judge::roles::FILTERS;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::{self, ShellToken};
-use crate::crontab::read::steps::{ShellStep, all_steps, is_among};
+use crate::crontab::read::steps::{ShellStep, all_steps, is_among, steps};
 use crate::crontab::read::syntax;
 
 /// The shells that are certain to have it.
@@ -84,4 +84,11 @@ fn would_fail(step: &ShellStep) -> bool {
         "awk" => has_argument(|script| script.contains("exit")),
         name => FILTERS.contains(&name),
     }
+}
+
+/// A captured command has a shell of its own, so its options do not count.
+pub(super) fn sets_pipefail(script: &[ShellToken]) -> bool {
+    let sets_it =
+        |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");
+    steps(script).iter().any(sets_it)
 }

@@ -6,7 +6,6 @@ mod loops;
 mod nested;
 mod pipelines;
 mod shell_calls;
-mod substitutions;
 
 use std::ops::Range;
 
@@ -174,4 +173,16 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
     }
+}
+
+/// Their texts have `$?` for `${?}` too, so that no rule has to know both spellings.
+pub(super) fn tokens_of_script(script: &str) -> Vec<ShellToken> {
+    let mut tokens = shell::tokens(script).unwrap_or_default();
+    for word in tokens
+        .iter_mut()
+        .filter(|it| it.kind == TokenKind::Expanded)
+    {
+        word.text = word.text.replace("${?}", "$?");
+    }
+    tokens
 }

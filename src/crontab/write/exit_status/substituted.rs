@@ -4,9 +4,11 @@
 //! In `token=$(login) && curl …` that is even right. So a script without other work never gets a new entry,
 //! and the remark about a substitution comes only if there is no other.
 
-use super::dry_run::failure_is_always_lost;
-use super::hidden_failure::{PROGRAMS_MAX, is_status_saved};
-use super::main_program::{and_ors_at_any_depth, innermost_pipelines, pipelines_with_work};
+use super::dry_run::{failure_gets_lost, reactions_to_failure};
+use super::hidden_failure::PROGRAMS_MAX;
+use super::main_program::innermost_pipelines;
+use super::settled::ignores_failure_at;
+use super::variables::saves_status;
 use super::work::{is_own, may_be_job};
 use crate::crontab::read::shell::{self, ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, all_steps, assigned_command, last_pipeline};
@@ -25,35 +27,41 @@ pub(super) fn may_have_substituted_job(script: &[ShellToken]) -> bool {
     script.iter().any(has_work) && !all_steps(script).iter().any(may_be_job)
 }
 
-/// Returns whether any work follows an assignment in a good run, and so may need its value.
+/// Returns whether any work follows an assignment, and so may need its value. Work that only handles its
+/// failure does not count.
 pub(super) fn precedes_work(assignment: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
-    let follows = |it: &&Pipeline<'_>| span_of(it.tokens).start >= span_of(assignment.tokens).end;
-    let and_ors = and_ors_at_any_depth(script).into_iter();
-    let later = and_ors.flat_map(|it| &it.pipelines).filter(follows);
-    let handlers = later.filter(|it| it.runs_on_failure);
-    let handlers = Vec::from_iter(handlers.map(|it| span_of(it.tokens)));
-    let is_in_handler =
-        |it: &Pipeline<'_>| (handlers.iter()).any(|span| span.contains(&span_of(it.tokens).start));
-    let mut later = innermost_pipelines(script).into_iter().filter(follows);
-    later.any(|it| all_steps(it.tokens).iter().any(may_be_job) && !is_in_handler(it))
+    let reactions = reactions_to_failure(script, assignment.tokens);
+    innermost_pipelines(script).into_iter().any(|pipeline| {
+        let span = span_of(pipeline.tokens);
+        span.start >= span_of(assignment.tokens).end
+            && all_steps(pipeline.tokens).iter().any(may_be_job)
+            && !reactions.iter().any(|(start, _)| span.contains(start))
+    })
 }
 
-/// Returns the user's own program in `NAME=$(PROGRAM)`, if no other work follows it in a good run, and the
-/// script succeeds although that program has failed.
-pub(super) fn assigned_program_with_hidden_failure(script: &[AndOr<'_>]) -> Option<ShellStep> {
+/// Returns the user's own program in `NAME=$(PROGRAM)`, if it is probably a job, and the script succeeds
+/// although it has failed.
+pub(super) fn assigned_program_with_hidden_failure(
+    script: &[AndOr<'_>],
+    has_pipefail: bool,
+) -> Option<ShellStep> {
     let pipelines = innermost_pipelines(script).into_iter();
-    let assignments = pipelines.filter_map(|it| Some((it, assigned_program(it)?)));
-    let mut assignments = Vec::from_iter(assignments.take(PROGRAMS_MAX));
-    assignments.retain(|(assignment, _)| !precedes_work(assignment, script));
-    // In `JOB; s=$?; n=$(COUNT); …; exit $s`, the author has chosen the job.
-    let work = pipelines_with_work(script);
-    if assignments.is_empty() || work.last().is_some_and(|it| is_status_saved(it, script)) {
-        return None;
-    }
+    let assignments = pipelines.filter_map(|it| Some((it, assigned_program(it.tokens)?)));
     let mut first = None;
-    for (assignment, program) in assignments {
+    for (assignment, program) in assignments.take(PROGRAMS_MAX) {
+        if precedes_work(assignment, script) {
+            continue;
+        }
+        let is_lost_in_pipe = program.operator_after == "|"
+            && !has_pipefail
+            && !assignment
+                .tokens
+                .iter()
+                .any(|it| it.text.contains("pipefail"))
+            && !ignores_failure_at(script, span_of(assignment.tokens).start);
+        let is_lost = is_lost_in_pipe || failure_gets_lost(script, assignment.tokens);
         // If one failure counts, that program is the job, and the others compute values.
-        if !failure_is_always_lost(script, assignment.tokens) {
+        if !is_lost || follows_saved_status(assignment, script) {
             return None;
         }
         first.get_or_insert(program);
@@ -61,12 +69,27 @@ pub(super) fn assigned_program_with_hidden_failure(script: &[AndOr<'_>]) -> Opti
     first
 }
 
+/// Returns whether one of these pipelines has such an assignment, even within a group.
+pub(super) fn has_assigned_program(pipelines: &[Pipeline<'_>]) -> bool {
+    let mut commands = (pipelines.iter()).flat_map(|it| it.tokens.split(ShellToken::is_control));
+    commands.any(|command| assigned_program(command).is_some())
+}
+
+/// In `JOB; s=$?; n=$(COUNT); …; exit $s`, the author has chosen the job.
+fn follows_saved_status(assignment: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+    let start = span_of(assignment.tokens).start;
+    let words = script.iter().flat_map(|it| it.tokens);
+    words
+        .take_while(|it| it.span.start < start)
+        .any(saves_status)
+}
+
 /// Only the last pipeline of the substitution counts: `$(JOB; echo $?)` passes the result on as a text.
-fn assigned_program(pipeline: &Pipeline<'_>) -> Option<ShellStep> {
-    if !all_steps(pipeline.tokens).is_empty() {
+fn assigned_program(command: &[ShellToken]) -> Option<ShellStep> {
+    if !all_steps(command).is_empty() {
         return None;
     }
-    let word = pipeline.tokens.iter().rfind(|it| it.is_assignment())?;
+    let word = command.iter().rfind(|it| it.is_assignment())?;
     let tokens = shell::tokens(last_pipeline(assigned_command(word)?))?;
     all_steps(&tokens).into_iter().find(is_own)
 }

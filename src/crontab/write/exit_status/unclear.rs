@@ -2,6 +2,7 @@
 //! on a good day, so a command that kept its status would report failures that are none.
 
 use super::main_program::reads_status;
+use super::substituted::has_assigned_program;
 use crate::crontab::judge::roles::{Parts, Role, is_test, names_file, reports, role_of_step};
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, all_steps};
@@ -25,7 +26,9 @@ fn is_chain(work: &[Pipeline<'_>]) -> bool {
 /// Returns whether handlers do nothing but say that something has failed. Any other may be the job, as
 /// in `/opt/healthy || service app restart`.
 pub(super) fn only_report(handlers: &[Pipeline<'_>]) -> bool {
-    steps_of(handlers).all(|step| reports(&step)) && !may_do_work(handlers)
+    steps_of(handlers).all(|step| reports(&step))
+        && !may_do_work(handlers)
+        && !has_assigned_program(handlers)
 }
 
 pub(super) fn logs_ping(pipeline: &Pipeline<'_>) -> bool {

@@ -7,6 +7,11 @@ pub(super) fn assigned_name(word: &ShellToken) -> Option<&str> {
     word.is_assignment().then_some(name)
 }
 
+/// Returns whether a word is `NAME=$?`.
+pub(super) fn saves_status(word: &ShellToken) -> bool {
+    word.is_assignment() && word.text.ends_with("=$?")
+}
+
 pub(super) fn uses_variable(word: &ShellToken, name: &str) -> bool {
     let ends_name = |letter: char| !is_of_name(letter);
     word.text.split('$').skip(1).any(|rest| {

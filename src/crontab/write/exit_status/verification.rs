@@ -5,7 +5,10 @@ use std::ops::Range;
 
 use super::cause::Obstacle;
 use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
-use super::dry_run::{Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script};
+use super::dry_run::{
+    Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script,
+    reactions_to_failure,
+};
 use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
 use super::work::{does_work, is_likely_job, is_own_program};
@@ -101,8 +104,8 @@ impl<'a, 't> Rewrite<'a, 't> {
     }
 
     fn drops_fallback(&self, report: &Program<'_, '_>) -> bool {
-        let old = reactions_to_failure(self.old, report.old);
-        lacks_any(reactions_to_failure(self.new, report.new), &old)
+        let old = reactions_to_failure(self.old, report.old.tokens);
+        lacks_any(reactions_to_failure(self.new, report.new.tokens), &old)
     }
 
     /// Returns the programs whose failures stay hidden, unless one of them is likely to be a job.
@@ -157,14 +160,6 @@ impl<'a, 't> Rewrite<'a, 't> {
 fn programs_of<'a, 't>(script: &'a [AndOr<'t>]) -> impl Iterator<Item = &'a Pipeline<'t>> {
     let is_program = |it: &&Pipeline<'_>| it.role() > Role::Incidental || is_own_program(it);
     innermost_pipelines(script).into_iter().filter(is_program)
-}
-
-/// Returns the commands that run only if a program fails, other than those that just pass its status on.
-fn reactions_to_failure(script: &[AndOr<'_>], program: &Pipeline<'_>) -> Vec<(usize, String)> {
-    let in_good_run = commands_that_run(script, program.tokens, None);
-    let mut commands = commands_that_run(script, program.tokens, Some(Rounds::All));
-    commands.retain(|it| !in_good_run.contains(it) && it.1 != "exit");
-    commands
 }
 
 /// Compares two results of [`commands_that_run`] by their names, because the changes move the offsets.

@@ -13,6 +13,7 @@ use super::super::settled::{
     errexit_stops_at, exits, has_assignment_for_failure, ignores_all_failures,
     leaves_after_success, sets_status_itself,
 };
+use super::super::variables::saves_status;
 use super::{Position, Script};
 use crate::crontab::judge::roles::{Role, reports};
 use crate::crontab::read::shell::{self, ShellToken};
@@ -128,7 +129,7 @@ impl Script<'_, '_> {
 /// Returns whether a list that begins with the job records its failure in a variable, in a way that a later
 /// round does not undo. `JOB || failed=1` and `JOB; sum=$((sum + $?))` do, and `JOB; s=$?` does not.
 fn notes_failure(list: &[AndOr<'_>]) -> bool {
-    let is_lasting = |word: &ShellToken| word.is_assignment() && !word.text.ends_with("=$?");
+    let is_lasting = |word: &ShellToken| word.is_assignment() && !saves_status(word);
     let notes_status = |next: &AndOr<'_>| reads_status(next) && next.tokens.iter().any(is_lasting);
     has_assignment_for_failure(&list[0]) || list.get(1).is_some_and(notes_status)
 }

@@ -8,19 +8,19 @@ use super::super::dry_run::{failure_fails_script, is_lost_in_trap};
 use super::super::hidden_failure::{job_with_hidden_failure, pipe_with_hidden_failure};
 use super::super::main_program::innermost_pipelines;
 use super::super::names::{first_program, main_program, name_of};
-use super::super::pipefail::{differs_in_bash, shell_with_pipefail};
+use super::super::pipefail::{differs_in_bash, sets_pipefail, shell_with_pipefail};
 use super::super::settled::ignores_failure_at;
 use super::super::sourced::position_of_sourced_job;
 use super::super::substituted::{assigned_program_with_hidden_failure, may_have_substituted_job};
 use super::super::verification::{Caveats, Rewrite};
-use super::{Position, Script};
+use super::{Position, Script, tokens_of_script};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{ShellCall, ShellStep, all_steps, captured, shell_call, steps};
+use crate::crontab::read::steps::{ShellCall, all_steps, captured, shell_call};
 use crate::crontab::read::syntax;
 
 /// How deeply scripts within scripts are followed.
-pub(super) const DEPTH_MAX: usize = 4;
+const DEPTH_MAX: usize = 4;
 
 /// Each captured command takes dry runs of its own, so a script with very many must not be tried to its end.
 const CAPTURES_MAX: usize = 8;
@@ -46,9 +46,7 @@ impl<'s, 'a> Script<'s, 'a> {
         } else {
             script.indirect_job(&tokens);
         }
-        let command = script.rewritten();
-        script.verify_substitutions(&command);
-        command
+        script.rewritten()
     }
 
     /// Rewrites the script of `SHELL -c SCRIPT`.
@@ -202,7 +200,8 @@ impl<'s, 'a> Script<'s, 'a> {
     }
 
     fn note_assigned_program(&mut self) {
-        if let Some(step) = assigned_program_with_hidden_failure(self.commands) {
+        let has_pipefail = self.has_pipefail || self.needs_pipefail;
+        if let Some(step) = assigned_program_with_hidden_failure(self.commands, has_pipefail) {
             let program = name_of(Some(&step));
             self.context.assigned_program.get_or_insert(program);
         }
@@ -265,23 +264,4 @@ impl<'s, 'a> Script<'s, 'a> {
             }
         }
     }
-}
-
-/// A captured command has a shell of its own, so its options do not count.
-pub(super) fn sets_pipefail(script: &[ShellToken]) -> bool {
-    let sets_it =
-        |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");
-    steps(script).iter().any(sets_it)
-}
-
-/// Their texts have `$?` for `${?}` too, so that no rule has to know both spellings.
-pub(super) fn tokens_of_script(script: &str) -> Vec<ShellToken> {
-    let mut tokens = shell::tokens(script).unwrap_or_default();
-    for word in tokens
-        .iter_mut()
-        .filter(|it| it.kind == TokenKind::Expanded)
-    {
-        word.text = word.text.replace("${?}", "$?");
-    }
-    tokens
 }
