@@ -222,17 +222,32 @@ fn transfers_file(request: &ShellStep) -> bool {
         *word == "--spider" || value_of_option("-O --output-document", word, "").is_some()
     };
     let saves_by_default = request.program() == "wget" && !words.iter().any(names_output);
-    words.iter().enumerate().any(|(at, word)| {
-        let next = words.get(at + 1).copied().unwrap_or_default();
-        let reads_file = ["=@", "=<", "$(cat ", "`cat ", "$(<"]
-            .iter()
-            .any(|form| word.contains(form));
-        word.starts_with('@')
-            || reads_file
-            || (saves_by_default && names_file(word))
-            || value_of_option(implies_file, word, next).is_some()
-            || value_of_option(takes_file, word, next).is_some_and(is_file)
-    })
+    let has_any = |word: &str, forms: &[&str]| forms.iter().any(|form| word.contains(form));
+    let sends_content =
+        (sent_data(request).iter()).any(|it| has_any(it, &["$(cat ", "`cat ", "$(<"]));
+    sends_content
+        || words.iter().enumerate().any(|(at, word)| {
+            let next = words.get(at + 1).copied().unwrap_or_default();
+            word.starts_with('@')
+                || has_any(word, &["=@", "=<"])
+                || (saves_by_default && names_file(word))
+                || value_of_option(implies_file, word, next).is_some()
+                || value_of_option(takes_file, word, next).is_some_and(is_file)
+        })
+}
+
+/// Returns what a request sends in its body. A substitution in any other argument only supplies a URL, a token
+/// or the like, as it does in a ping.
+pub(in crate::crontab) fn sent_data(request: &ShellStep) -> Vec<&str> {
+    let options = match request.program() {
+        "curl" => {
+            "-d -F --data --data-ascii --data-binary --data-raw --data-urlencode --form --form-string --json"
+        }
+        _ => "--post-data --body-data",
+    };
+    let nexts = request.arguments().skip(1).chain([""]);
+    let values = request.arguments().zip(nexts);
+    Vec::from_iter(values.filter_map(|(word, next)| value_of_option(options, word, next)))
 }
 
 /// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.

@@ -1,7 +1,6 @@
 //! Which errors curl leaves out of its exit status, judged by its arguments.
 
 use super::cause::Cause;
-use super::unclear::is_url;
 use crate::crontab::judge::roles::value_of_option;
 use crate::crontab::read::steps::{ShellStep, is_among};
 
@@ -82,4 +81,8 @@ fn is_pattern(name: &str) -> bool {
         (groups.filter_map(|it| it.split_once(closing))).any(|(group, _)| group.contains(separator))
     };
     has_group('{', '}', ',') || has_group('[', ']', '-')
+}
+
+fn is_url(word: &str) -> bool {
+    word.starts_with("http://") || word.starts_with("https://")
 }

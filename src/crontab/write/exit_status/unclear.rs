@@ -3,7 +3,9 @@
 
 use super::main_program::reads_status;
 use super::substituted::has_assigned_program;
-use crate::crontab::judge::roles::{Parts, Role, is_test, names_file, reports, role_of_step};
+use crate::crontab::judge::roles::{
+    Parts, Role, is_test, names_file, reports, role_of_step, sent_data,
+};
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline};
@@ -54,17 +56,12 @@ pub(super) fn may_do_work(pipelines: &[Pipeline<'_>]) -> bool {
         let mut inner = substitutions(word)
             .into_iter()
             .flat_map(|it| all_steps(&it));
-        !is_url(word) && inner.any(|step| role_of(&step) > Role::Incidental)
+        inner.any(|step| role_of(&step) > Role::Incidental)
     };
     let mut requests = steps_of(pipelines).filter(|step| role_of(step) == Role::Ping);
     requests.any(|step| {
-        step.arguments()
-            .any(|it| names_file(it) || sends_output(it))
+        step.arguments().any(names_file) || sent_data(&step).into_iter().any(sends_output)
     })
-}
-
-pub(super) fn is_url(word: &str) -> bool {
-    word.starts_with("http://") || word.starts_with("https://")
 }
 
 /// Returns whether the main program of a list stands out from the later ones. `rm -f old; rsync …`
