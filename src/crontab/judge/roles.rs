@@ -1,5 +1,6 @@
 //! Tells the job in a shell command from what only prepares for it or reports on it.
 
+use super::requests::{is_file, transfers_file};
 use crate::crontab::read::command::{is_built_in, is_preparation};
 use crate::crontab::read::shell::{self, ShellToken};
 use crate::crontab::read::steps::{ShellStep, all_steps, captured, is_among};
@@ -199,78 +200,4 @@ fn redirects_to_file(tokens: &[ShellToken]) -> bool {
         let [operator, file] = pair else { return false };
         operator.redirects_output() && is_file(&file.text) && !file.text.contains("log")
     })
-}
-
-fn is_file(path: &str) -> bool {
-    !path.starts_with("/dev/") && !["", "-"].contains(&path)
-}
-
-/// Returns whether curl or wget is told to upload a file, or to save one.
-fn transfers_file(request: &ShellStep) -> bool {
-    let (takes_file, implies_file) = match request.program() {
-        "curl" => (
-            "-T -o --upload-file --output",
-            "-K -O --config --remote-name",
-        ),
-        _ => (
-            "-O -P --output-document --directory-prefix --post-file --body-file",
-            "-m -r -N --mirror --recursive",
-        ),
-    };
-    let words = Vec::from_iter(request.arguments());
-    let names_output = |word: &&str| {
-        *word == "--spider" || value_of_option("-O --output-document", word, "").is_some()
-    };
-    let saves_by_default = request.program() == "wget" && !words.iter().any(names_output);
-    let has_any = |word: &str, forms: &[&str]| forms.iter().any(|form| word.contains(form));
-    let sends_content =
-        (sent_data(request).iter()).any(|it| has_any(it, &["$(cat ", "`cat ", "$(<"]));
-    sends_content
-        || words.iter().enumerate().any(|(at, word)| {
-            let next = words.get(at + 1).copied().unwrap_or_default();
-            word.starts_with('@')
-                || has_any(word, &["=@", "=<"])
-                || (saves_by_default && names_file(word))
-                || value_of_option(implies_file, word, next).is_some()
-                || value_of_option(takes_file, word, next).is_some_and(is_file)
-        })
-}
-
-/// Returns what a request sends in its body. A substitution in any other argument only supplies a URL, a token
-/// or the like, as it does in a ping.
-pub(in crate::crontab) fn sent_data(request: &ShellStep) -> Vec<&str> {
-    let options = match request.program() {
-        "curl" => {
-            "-d -F --data --data-ascii --data-binary --data-raw --data-urlencode --form --form-string --json"
-        }
-        _ => "--post-data --body-data",
-    };
-    let nexts = request.arguments().skip(1).chain([""]);
-    let values = request.arguments().zip(nexts);
-    Vec::from_iter(values.filter_map(|(word, next)| value_of_option(options, word, next)))
-}
-
-/// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.
-pub(in crate::crontab) fn names_file(word: &str) -> bool {
-    let address = word.split('?').next().and_then(|url| url.split_once("://"));
-    let name = address.and_then(|(_, rest)| rest.rsplit_once('/'));
-    name.is_some_and(|(_, name)| name.contains('.'))
-}
-
-/// Returns what follows one of these options, if the word has one: the rest of the word, or the next word.
-pub(in crate::crontab) fn value_of_option<'a>(
-    options: &str,
-    word: &'a str,
-    next: &'a str,
-) -> Option<&'a str> {
-    if word.starts_with("--") {
-        let (name, value) = word.split_once('=').unwrap_or((word, next));
-        return is_among(options, name).then_some(value);
-    }
-    let letters = word.strip_prefix('-')?.char_indices();
-    let (at, _) = letters
-        .take_while(|(_, letter)| letter.is_ascii_alphabetic())
-        .find(|(_, letter)| is_among(options, &format!("-{letter}")))?;
-    let rest = &word[at + 2..];
-    Some(if rest.is_empty() { next } else { rest })
 }

@@ -205,6 +205,21 @@ pub(in crate::crontab) fn substitutions_as_written(text: &str) -> Vec<&str> {
     commands
 }
 
+/// Returns the text of a word with an `x` in place of each substitution in brackets or between backquotes.
+pub(in crate::crontab) fn with_placeholders(word: &str) -> String {
+    let mut result = String::new();
+    let mut letters = word.char_indices().peekable();
+    while let Some((_, letter)) = letters.next() {
+        if ['$', '`'].contains(&letter) {
+            _ = skip_substitution(letter, &mut letters, 0);
+            result.push('x');
+        } else {
+            result.push(letter);
+        }
+    }
+    result
+}
+
 /// Quotes a text as one word. It adds no backslash, because crons differ in what they make of one.
 pub(in crate::crontab) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\"'\"'"))

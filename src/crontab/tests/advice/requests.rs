@@ -156,3 +156,16 @@ fn there_is_no_new_entry_in_which_a_ping_would_fail_the_job() {
         curl -f u/run | ts                     => write instead";
     assert_remarks(table);
 }
+
+#[test]
+fn a_request_that_sends_or_saves_a_file_is_not_moved_into_a_hook() {
+    let table = r#"
+        JOB && curl -fd "$(cat report)" u              =>
+        JOB && curl -fd@report u                       =>
+        JOB && curl -f --data-urlencode text@/report u =>
+        JOB && curl -f -H "Token: $(cat token)" u      =>
+        JOB && wget -qO- --post-data="$(cat report)" u =>
+        JOB && wget -q "$(cat mirror)/data.csv"        =>
+        JOB && curl -f "$(cat server)/cron.php"        => has to stay where it is"#;
+    assert_remarks(table);
+}

@@ -23,8 +23,6 @@ fn a_command_whose_output_is_kept_in_a_variable_is_judged_like_any_other() {
         m=$({ JOB && curl u; } 2>&1) || exit 1             => status of curl too
         sh -c 'm=$(JOB 2>&1)' | logger                     => status of logger, not of job
         JOB && curl u -d m="$(/opt/b 2>&1)"                => has to stay where it is
-        JOB && curl -fd "$(cat report)" u                  =>
-        JOB && wget -qO- --post-data="$(cat report)" u     =>
         cd a && JOB && m=$(curl --cacert ca u 2>&1)        => a message, write instead
         m=$(sh -c 'JOB | gzip' 2>&1) || { echo "$m"; exit 1; } => status of gzip, not of job
         m=$(cd /srv && JOB 2>&1) || echo "$m"              => write instead

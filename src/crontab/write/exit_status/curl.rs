@@ -1,10 +1,8 @@
 //! Which errors curl leaves out of its exit status, judged by its arguments.
 
 use super::cause::Cause;
-use crate::crontab::judge::roles::value_of_option;
+use crate::crontab::judge::requests::{CURL_LETTERS_WITH_VALUE, is_url, value_of_option};
 use crate::crontab::read::steps::{ShellStep, is_among};
-
-const SHORT_OPTIONS_WITH_VALUE: &str = "AbcCdDeEFHKmoPQrtTuUwxXyYz";
 
 /// There are too many long options to know them all. After any other, only `http://…` counts as a URL.
 const LONG_OPTIONS_BEFORE_URL: &str = "--fail --location --remote-name --show-error --silent --url";
@@ -33,7 +31,7 @@ pub(super) fn ignored_errors(step: &ShellStep) -> Option<Cause> {
 }
 
 pub(super) fn has_option<'a>(mut words: impl Iterator<Item = &'a str>, options: &str) -> bool {
-    words.any(|word| value_of_option(options, word, "").is_some())
+    words.any(|word| value_of_option("curl", options, word, "").is_some())
 }
 
 fn is_only_variable(word: &str) -> bool {
@@ -67,7 +65,7 @@ fn is_requested(word: &str, previous: &str) -> bool {
             || !(is_url(word) || is_among(LONG_OPTIONS_BEFORE_URL, previous))
     } else {
         // In `-m5`, the value is a part of the same word.
-        let takes_value = |letter| SHORT_OPTIONS_WITH_VALUE.contains(letter);
+        let takes_value = |letter| CURL_LETTERS_WITH_VALUE.contains(letter);
         previous.starts_with('-') && previous.find(takes_value) == Some(previous.len() - 1)
     };
     !is_value && word.contains('/') && !word.starts_with(['-', '/'])
@@ -81,8 +79,4 @@ fn is_pattern(name: &str) -> bool {
         (groups.filter_map(|it| it.split_once(closing))).any(|(group, _)| group.contains(separator))
     };
     has_group('{', '}', ',') || has_group('[', ']', '-')
-}
-
-fn is_url(word: &str) -> bool {
-    word.starts_with("http://") || word.starts_with("https://")
 }

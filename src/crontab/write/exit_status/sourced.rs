@@ -1,6 +1,7 @@
 //! Tells a job that the shell reads with `.` or `source` from a file of settings.
 
-use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step, writes_file};
+use crate::crontab::judge::requests::names_file;
+use crate::crontab::judge::roles::{Role, reports, role_of_step, writes_file};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, all_steps, is_among, split_reserved};
 

@@ -3,9 +3,8 @@
 
 use super::main_program::reads_status;
 use super::substituted::has_assigned_program;
-use crate::crontab::judge::roles::{
-    Parts, Role, is_test, names_file, reports, role_of_step, sent_data,
-};
+use crate::crontab::judge::requests::{arguments_beside_url, names_file};
+use crate::crontab::judge::roles::{Parts, Role, is_test, reports, role_of_step};
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::{AndOr, Pipeline};
@@ -60,7 +59,7 @@ pub(super) fn may_do_work(pipelines: &[Pipeline<'_>]) -> bool {
     };
     let mut requests = steps_of(pipelines).filter(|step| role_of(step) == Role::Ping);
     requests.any(|step| {
-        step.arguments().any(names_file) || sent_data(&step).into_iter().any(sends_output)
+        step.arguments().any(names_file) || arguments_beside_url(&step).any(sends_output)
     })
 }
 

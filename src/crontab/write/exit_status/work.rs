@@ -1,6 +1,7 @@
 //! Whether a step does work of its own, even if it is the condition of an `if`.
 
-use crate::crontab::judge::roles::{Role, names_file, reports, role_of_step};
+use crate::crontab::judge::requests::names_file;
+use crate::crontab::judge::roles::{Role, reports, role_of_step};
 use crate::crontab::read::steps::{ShellStep, all_steps};
 use crate::crontab::read::syntax::Pipeline;
 

@@ -4,7 +4,8 @@ use super::super::cause::{Cause, Obstacle};
 use super::super::names::{first_program, main_program, name_of_last_status};
 use super::super::pipefail::program_that_would_fail;
 use super::{Position, Script};
-use crate::crontab::judge::roles::{Role, reports, value_of_option};
+use crate::crontab::judge::requests::values_of_option;
+use crate::crontab::judge::roles::{Role, reports};
 use crate::crontab::read::steps::{ShellStep, all_steps, shell_call};
 use crate::crontab::read::syntax::{Command, CommandKind, Pipeline, span_of};
 
@@ -57,10 +58,8 @@ impl Script<'_, '_> {
             if !self.needs_pipefail
                 && let Some(program) = program_that_would_fail(self.text)
             {
-                let is_silent_test = |step: &ShellStep| {
-                    step.arguments()
-                        .any(|word| value_of_option("-q --quiet", word, "").is_some())
-                };
+                let is_silent_test =
+                    |step: &ShellStep| values_of_option(step, "-q --quiet").next().is_some();
                 let last_counts = (all_steps(last.tokens).iter())
                     .any(|step| !reports(step) || is_silent_test(step));
                 self.give_up(Obstacle::FailsUnderPipefail {

@@ -1,0 +1,112 @@
+//! What the arguments of curl or wget show about a request: its URL, and whether it transfers a file.
+
+use crate::crontab::read::shell::with_placeholders;
+use crate::crontab::read::steps::{ShellStep, is_among};
+
+/// The letters of the short options that take a value.
+pub(in crate::crontab) const CURL_LETTERS_WITH_VALUE: &str = "AbcCdDeEFHKmoPQrtTuUwxXyYz";
+const WGET_LETTERS_WITH_VALUE: &str = "aABDeiIlnoOPQRtTUwX";
+
+/// The options of both programs whose values are sent as the body.
+const DATA_OPTIONS: &str = "-d --data --data-ascii --data-binary --data-raw --data-urlencode --json \
+    --post-data --body-data";
+
+/// Returns whether a request uploads a file, or saves one.
+pub(super) fn transfers_file(request: &ShellStep) -> bool {
+    let program = request.program();
+    let (takes_file, implies_file) = match program {
+        "curl" => (
+            "-T -o --upload-file --output",
+            "-K -O --config --remote-name",
+        ),
+        _ => (
+            "-O -P --output-document --directory-prefix --post-file --body-file",
+            "-m -r -N --mirror --recursive",
+        ),
+    };
+    let has = |options| values_of_option(request, options).next().is_some();
+    let saves_by_default = program == "wget" && !has("--spider -O --output-document");
+    has(implies_file)
+        || values_of_option(request, takes_file).any(is_file)
+        || (saves_by_default && request.arguments().any(names_file))
+        || values_of_option(request, DATA_OPTIONS).any(|data| data.starts_with('@'))
+        || request.arguments().any(inserts_file)
+        || arguments_beside_url(request).any(substitutes_file)
+}
+
+/// As curl does for `@FILE`, `NAME=@FILE`, `NAME=<FILE` and `NAME@/FILE`.
+fn inserts_file(word: &str) -> bool {
+    word.starts_with('@') || ["=@", "=<", "@/"].iter().any(|it| word.contains(it))
+}
+
+fn substitutes_file(word: &str) -> bool {
+    (["$(cat ", "`cat ", "$(<"].iter()).any(|it| word.contains(it))
+}
+
+pub(super) fn is_file(path: &str) -> bool {
+    !path.starts_with("/dev/") && !["", "-"].contains(&path)
+}
+
+/// Returns the arguments in which a substitution may supply something to send. In the URL, it usually only supplies
+/// an address or an id, as in a ping.
+pub(in crate::crontab) fn arguments_beside_url(request: &ShellStep) -> impl Iterator<Item = &str> {
+    let others = request.arguments().filter(|it| !is_url(&as_url(it)));
+    others.chain(values_of_option(request, DATA_OPTIONS))
+}
+
+pub(in crate::crontab) fn is_url(word: &str) -> bool {
+    word.starts_with("http://") || word.starts_with("https://")
+}
+
+/// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.
+pub(in crate::crontab) fn names_file(word: &str) -> bool {
+    let url = as_url(word);
+    let address = url.split('?').next().and_then(|it| it.split_once("://"));
+    let name = address.and_then(|(_, rest)| rest.rsplit_once('/'));
+    name.is_some_and(|(_, name)| name.contains('.'))
+}
+
+/// Returns how a word may look once its commands are substituted. One at its beginning supplies the server.
+fn as_url(word: &str) -> String {
+    let begins_with_command = word.starts_with("$(") || word.starts_with('`');
+    let scheme = if begins_with_command { "https://" } else { "" };
+    scheme.to_owned() + &with_placeholders(word)
+}
+
+/// Returns what follows each of these options among the arguments of a step.
+pub(in crate::crontab) fn values_of_option<'a>(
+    step: &'a ShellStep,
+    options: &'a str,
+) -> impl Iterator<Item = &'a str> {
+    let with_next = step.arguments().zip(step.arguments().skip(1).chain([""]));
+    with_next.filter_map(|(word, next)| value_of_option(step.program(), options, word, next))
+}
+
+/// Returns what follows one of a program's `options`, if the word has one: the rest of the word, or the next word.
+pub(in crate::crontab) fn value_of_option<'a>(
+    program: &str,
+    options: &str,
+    word: &'a str,
+    next: &'a str,
+) -> Option<&'a str> {
+    if word.starts_with("--") {
+        let (name, value) = word.split_once('=').unwrap_or((word, next));
+        return is_among(options, name).then_some(value);
+    }
+    let letters_with_value = match program {
+        "curl" => CURL_LETTERS_WITH_VALUE,
+        "wget" => WGET_LETTERS_WITH_VALUE,
+        _ => "",
+    };
+    for (at, letter) in word.strip_prefix('-')?.char_indices() {
+        if is_among(options, &format!("-{letter}")) {
+            let rest = &word[at + 2..];
+            return Some(if rest.is_empty() { next } else { rest });
+        }
+        // The rest of `-XPOST` is a value, and no further options.
+        if letters_with_value.contains(letter) || !letter.is_ascii_alphabetic() {
+            break;
+        }
+    }
+    None
+}
