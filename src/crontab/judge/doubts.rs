@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::probably_local;
 use super::result_test::tests_only_its_result;
-use super::roles::{FILTERS, is_test};
+use super::roles::{FILTERS, may_be_test};
 use super::script::{ScriptFile, scripts};
 use crate::crontab::host::CronHost;
 use crate::crontab::read::command::date_test;
@@ -119,7 +119,7 @@ fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     };
     let mut tests = before_last
         .iter()
-        .filter(|step| step.decides() && is_test(step));
+        .filter(|step| step.decides() && may_be_test(step));
     let has_usual_form = date_test(&job.tokens).is_some();
     tests.any(|test| {
         !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, steps)

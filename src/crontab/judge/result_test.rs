@@ -1,6 +1,6 @@
 //! Tells a test of a job's result from a test that decides whether the job runs.
 
-use super::roles::{Role, is_test, reports, role_of_step};
+use super::roles::{Role, may_be_test, reports, role_of_step};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
@@ -9,7 +9,7 @@ use crate::crontab::read::steps::{ShellStep, steps};
 /// fails. Either only a message depends on it, as in `JOB; [ $? = 0 ] || mail ops`, or the job exits with it.
 pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
     let steps = steps(&job.tokens);
-    let is_deciding_test = |step: &&ShellStep| step.decides() && is_test(step);
+    let is_deciding_test = |step: &&ShellStep| step.decides() && may_be_test(step);
     let tests = Vec::from_iter(steps.iter().filter(is_deciding_test));
     let Some(first_test) = tests.first() else {
         return false;

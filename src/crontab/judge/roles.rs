@@ -168,10 +168,17 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> R
 
 pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
     const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
-    const ROLES: &str = "is leader master primary";
-    let mut words = step.program().split(['-', '_', '.']);
-    let asks_for_role = words.any(|word| is_among(ROLES, word));
-    step.is_condition || step.is_one_of(TESTS) || asks_for_role
+    step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step, "is")
+}
+
+/// Unlike [`is_test`], this counts any program that is named after the role of a host. That is enough to leave an
+/// entry unchanged, but not to pass over its status: `backup-master` is a job.
+pub(super) fn may_be_test(step: &ShellStep) -> bool {
+    is_test(step) || has_word_in_name(step, "leader master primary")
+}
+
+fn has_word_in_name(step: &ShellStep, words: &str) -> bool {
+    (step.program().split(['-', '_', '.'])).any(|word| is_among(words, word))
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.
