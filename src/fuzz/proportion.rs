@@ -55,8 +55,8 @@ mysql «-p№ »
 find «-exec a {} + »
 cd «a»; «b;»
 «a »; «[ "$(date )" ] || »b
-«a=$(./b); »./c | d
 ./c «$(./b) »| d
+«a=$(./b); s=$?; »./c; d
 cron.php?«k=v,»
 a «'echo x№ | mysql -p' »
 echo «a »| mysql -p

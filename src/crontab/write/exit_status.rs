@@ -80,10 +80,13 @@ pub(in crate::crontab) fn wrong_status(
         context.cause = list.or_else(request).or(assigned);
         context.obstacle = Some(Obstacle::UnclearIntent);
     }
+    let cause = context.cause.take()?;
     if context.obstacle.is_none() {
-        context.obstacle = verify_substitutions(&command, &mut context).err();
+        match still_hidden(&command, &context) {
+            Ok(programs) => context.assumptions.stay_hidden = programs,
+            Err(obstacle) => context.obstacle = Some(obstacle),
+        }
     }
-    let cause = context.cause?;
     let needs_on_success = context.hook.is_some() && context.obstacle.is_none();
     let entry = match context.obstacle {
         Some(obstacle) => Err(obstacle),
@@ -106,21 +109,22 @@ pub(in crate::crontab) fn wrong_status(
     })
 }
 
+/// Returns the programs whose failures a new `command` still hides, or why it must not be offered.
+///
 /// The rules take a substitution for a mere value. But in `JOB; out=$(JOB2) || echo "$out"` it is a second job, and
-/// a new `command` that keeps only the status of the first would look like a cure. The warning names any other
-/// program whose failure gets lost in a substitution.
-fn verify_substitutions(command: &str, context: &mut Context<'_>) -> Result<(), Obstacle> {
-    if let Some(job) = context.assigned_program.take() {
+/// a command that keeps only the status of the first would look like a cure.
+fn still_hidden(command: &str, context: &Context<'_>) -> Result<Vec<String>, Obstacle> {
+    if let Some(job) = context.assigned_program.clone() {
         return Err(Obstacle::StillHidden { job });
     }
     let lost = lost_in_substitutions(command, context.hook.as_deref())?;
-    let hidden = &mut context.assumptions.stay_hidden;
-    for program in lost.into_iter().chain(context.program_behind_list.take()) {
+    let mut hidden = context.assumptions.stay_hidden.clone();
+    for program in lost.into_iter().chain(context.program_behind_list.clone()) {
         if !hidden.contains(&program) {
             hidden.push(program);
         }
     }
-    Ok(())
+    Ok(hidden)
 }
 
 /// Returns the command as a conversion would write it, which may no longer need a shell.

@@ -547,3 +547,14 @@ fn a_status_that_crons_shell_replaces_is_pointed_out() {
         assert_one_note(&notes, words, &text);
     }
 }
+
+#[test]
+fn a_job_that_is_named_after_the_role_of_a_host_is_not_taken_for_a_test() {
+    let table = r#"
+        /opt/backup-master.sh 2>&1 | logger        => not of backup-master.sh
+        JOB; m=$(/opt/backup-master.sh) || echo no => backup-master.sh may be one of them
+        dump -h "$(/opt/find-primary)" | gzip >f   => a failure of find-primary may still count
+        /opt/check-master && JOB || echo standby   => is the job, keep
+        /opt/check-master || exit 0; JOB           =>"#;
+    assert_remarks(table);
+}

@@ -51,6 +51,7 @@ fn a_job_that_may_stand_in_a_substitution_gets_no_new_entry() {
         to=$(/opt/who); cat report | mail $to              => status of mail, not of cat
         t=$(/opt/login) && curl -f u/$t                    =>
         m=$(JOB); s=$?; echo "$m" | mail ops; exit $s      =>
+        m=$(JOB); s=$?; logger "$m"; rm tmp; exit $s       =>
         m=$(JOB) || { echo "$m"; exit 1; }                 =>
         m=$(JOB) || true                                   =>
         m=$(JOB); [ "$m" = OK ]                            =>
@@ -77,6 +78,7 @@ fn a_second_job_in_a_substitution_is_not_left_hidden() {
         n=$(JOB | wc -l) || true                           =>
         /opt/prep | ts; n=$(JOB | wc -l)                   => good run, write instead
         /opt/prep; m=$(JOB)                                => good run, write instead
+        /opt/prep; m=$(JOB)                                => the last assignment, not of prep
         /opt/prep | ts; m=$(JOB) || true                   => good run, write instead
         /opt/prep && m=$(JOB) && echo "$m"                 =>"#;
     assert_remarks(table);
@@ -112,6 +114,7 @@ fn a_new_entry_names_each_program_whose_failure_is_lost_in_a_substitution() {
         /opt/prep; sh -c 'm=$(JOB)'; date                  => a failure of job may still count
         /opt/list | xargs sh -c 'm=$(JOB); echo $m'        => a failure of job may still count
         /opt/prep; m=$(rsync a b) || echo no               => a failure of rsync may still count
+        JOB; m=$(rsync a b); rm a                          => a failure of rsync may still count
         day=$(/opt/day) && JOB $day | gzip                 => good run, write instead
         sh -c 'day=$(/opt/day) && JOB $day | gzip' >log    => good run, write instead
         file=$(mktemp); JOB $file $(hostname) | gzip       => good run, write instead

@@ -17,6 +17,9 @@ use crate::crontab::read::syntax::{AndOr, span_of};
 /// might single out.
 const FAILURES: [i64; 2] = [1, 113];
 
+/// Each program takes dry runs of its own, so a script with very many must not be tried to its end.
+pub(super) const PROGRAMS_MAX: usize = 8;
+
 /// The rounds of a loop in which the job fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rounds {
@@ -77,7 +80,7 @@ pub(super) fn failure_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> 
     effect_of_failure(script, job) >= Effect::FailsAtOnce
 }
 
-/// The same even if the later rounds of a loop succeed.
+/// Returns whether that failure fails the whole script even if the later rounds of a loop succeed.
 pub(super) fn failure_of_any_round_fails_script(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
     failure_fails_script(script, job) && !only_last_round_counts(script, job)
 }

@@ -1,17 +1,15 @@
 //! Finds a hidden failure that no construct of a script explains, such as in `rc=0; JOB; exit $rc`.
 
-use super::dry_run::{Effect, effect_of_failure, failure_fails_script};
+use super::dry_run::{Effect, PROGRAMS_MAX, effect_of_failure, failure_fails_script};
 use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::settled::ignores_failure_at;
+use super::substituted::keeps_status_of_assigned_program;
 use super::variables::saves_status;
 use super::work::is_own_program;
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, substitutions};
 use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
-
-/// Each program takes dry runs of its own, so a script with very many must not be tried to its end.
-pub(super) const PROGRAMS_MAX: usize = 8;
 
 /// Returns the job of a script that succeeds although this has failed, unless its author has said that it should.
 pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option<&'a Pipeline<'t>> {
@@ -24,6 +22,11 @@ pub(super) fn job_with_hidden_failure<'a, 't>(script: &'a [AndOr<'t>]) -> Option
         let is_retried = work.iter().filter(|it| words(it) == words(program)).count() > 1;
         if is_retried || ignores_failure_at(script, program.tokens[0].span.start) {
             continue;
+        }
+        let start = span_of(program.tokens).start;
+        let before = &script[..script.partition_point(|it| span_of(it.tokens).end < start)];
+        if keeps_status_of_assigned_program(before, script) {
+            return None;
         }
         let may_be_job = is_own_program(program) || (!has_own_program && at + 1 == work.len());
         match effect_of_failure(script, program.tokens) {

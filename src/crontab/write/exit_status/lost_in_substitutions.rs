@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::cause::Obstacle;
 use super::dry_run::failure_of_any_round_fails_script;
-use super::main_program::{innermost_pipelines, is_before_pipe};
+use super::main_program::{innermost_pipelines, is_before_pipe, pipelines_with_work};
 use super::names::name_of;
 use super::pipefail::sets_pipefail;
 use super::script::tokens_of_script;
@@ -16,7 +16,7 @@ use super::work::{does_work, is_own};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{ShellToken, substitutions_as_written};
 use crate::crontab::read::steps::{indirect_shell_call, shell_call, steps};
-use crate::crontab::read::syntax::{self, CommandKind, span_of};
+use crate::crontab::read::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
 
 /// Each command may take dry runs of its own, so an entry with more scripts and commands to look at is not offered.
 const LOOKS_MAX: usize = 64;
@@ -42,7 +42,7 @@ enum Named {
     None,
     /// It computes a value. A system program there, such as hostname, is not worth a word.
     OwnPrograms,
-    /// It sets a variable, but no work follows that could need it. So it may be a job.
+    /// It sets a variable, but not ahead of the work. So it may be a job, such as an upload.
     AllWork,
 }
 
@@ -131,7 +131,7 @@ impl Search {
                 ..scope
             };
             if only_assigns {
-                self.assignment(written, precedes_work(pipeline, &list), of_command)?;
+                self.assignment(written, precedes_all_work(pipeline, &list), of_command)?;
             } else {
                 self.program(command.tokens, of_command)?;
             }
@@ -189,6 +189,13 @@ impl Search {
         self.looks_left = (self.looks_left.checked_sub(1)).ok_or(Obstacle::TooIntricate)?;
         Ok(())
     }
+}
+
+fn precedes_all_work(assignment: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
+    let start = span_of(assignment.tokens).start;
+    let follows_work =
+        (pipelines_with_work(script).iter()).any(|it| span_of(it.tokens).start < start);
+    !follows_work && precedes_work(assignment, script)
 }
 
 fn starts_nothing(command: &[ShellToken]) -> bool {

@@ -86,7 +86,7 @@ fn would_fail(step: &ShellStep) -> bool {
     }
 }
 
-/// A captured command has a shell of its own, so its options do not count.
+/// Returns whether a script turns the option on. A substitution has a shell of its own, so a `set` there does not count.
 pub(super) fn sets_pipefail(script: &[ShellToken]) -> bool {
     let sets_it =
         |step: &ShellStep| step.is_one_of("set") && step.arguments().any(|it| it == "pipefail");

@@ -4,9 +4,9 @@
 //! In `token=$(login) && curl …` that is even right. So a script without other work never gets a new entry,
 //! and the remark about a substitution comes only if there is no other.
 
-use super::dry_run::{failure_gets_lost, reactions_to_failure};
-use super::hidden_failure::PROGRAMS_MAX;
+use super::dry_run::{PROGRAMS_MAX, failure_fails_script, failure_gets_lost, reactions_to_failure};
 use super::main_program::innermost_pipelines;
+use super::pipefail::sets_pipefail;
 use super::settled::ignores_failure_at;
 use super::variables::saves_status;
 use super::work::{is_own, may_be_job};
@@ -54,10 +54,7 @@ pub(super) fn assigned_program_with_hidden_failure(
         }
         let is_lost_in_pipe = program.operator_after == "|"
             && !has_pipefail
-            && !assignment
-                .tokens
-                .iter()
-                .any(|it| it.text.contains("pipefail"))
+            && !sets_pipefail_within(assignment)
             && !ignores_failure_at(script, span_of(assignment.tokens).start);
         let is_lost = is_lost_in_pipe || failure_gets_lost(script, assignment.tokens);
         // If one failure counts, that program is the job, and the others compute values.
@@ -73,6 +70,30 @@ pub(super) fn assigned_program_with_hidden_failure(
 pub(super) fn has_assigned_program(pipelines: &[Pipeline<'_>]) -> bool {
     let mut commands = (pipelines.iter()).flat_map(|it| it.tokens.split(ShellToken::is_control));
     commands.any(|command| assigned_program(command).is_some())
+}
+
+/// Returns whether these commands have `NAME=$(PROGRAM); s=$?`, and the script acts on that status. That program
+/// is then the job, whatever follows it.
+pub(super) fn keeps_status_of_assigned_program(
+    commands: &[AndOr<'_>],
+    script: &[AndOr<'_>],
+) -> bool {
+    let saved = commands
+        .windows(2)
+        .filter(|pair| saves_status(&pair[1].tokens[0]));
+    let mut assignments = saved
+        .filter_map(|pair| pair[0].pipelines.last())
+        .take(PROGRAMS_MAX);
+    assignments
+        .any(|it| assigned_program(it.tokens).is_some() && failure_fails_script(script, it.tokens))
+}
+
+fn sets_pipefail_within(assignment: &Pipeline<'_>) -> bool {
+    let mut scripts = assignment
+        .tokens
+        .iter()
+        .flat_map(|it| substitutions(&it.text));
+    scripts.any(|script| sets_pipefail(&script))
 }
 
 /// In `JOB; s=$?; n=$(COUNT); …; exit $s`, the author has chosen the job.

@@ -10,6 +10,7 @@ use super::super::settled::{
     errexit_stops_at, exits, has_assignment_for_failure, ignores_all_failures, sections,
     sets_status_itself, uses_any_variable,
 };
+use super::super::substituted::keeps_status_of_assigned_program;
 use super::super::unclear::{
     is_clearly_the_job, is_conditional, single_out_status, tests_before_program,
 };
@@ -68,6 +69,7 @@ impl Script<'_, '_> {
         let is_settled = sets_status_itself(&list[main..], self.commands)
             // As in `{ JOB; s=$?; } >LOG; exit $s`.
             || (needs_dry_run && self.failure_counts(main_pipeline(job), Rounds::All))
+            || keeps_status_of_assigned_program(before, self.commands)
             // In `if ! JOB; then failed=1; fi; mail ops; exit $failed`, the main program was a wrong guess.
             || (list[..=main].iter()).any(|it| keeps_failure_of_condition(it, self.commands));
         if is_settled && has_assignment_for_failure(job) {
@@ -79,6 +81,7 @@ impl Script<'_, '_> {
             let steps = Vec::from_iter(list.iter().flat_map(|it| all_steps(it.tokens)));
             let by = match last.ampersand {
                 Some(_) => "the shell".to_owned(),
+                None if all_steps(last.tokens).is_empty() => "the last assignment".to_owned(),
                 None => name_of_last_status(&steps),
             };
             Cause::Replaced { job: name, by }
