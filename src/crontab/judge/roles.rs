@@ -91,14 +91,18 @@ pub(in crate::crontab) struct Parts<'a, 't> {
 }
 
 impl Parts<'_, '_> {
-    /// Returns whether the work depends on a test, as in `test -f FILE && JOB`. The whole then fails
+    /// Returns whether the work depends on a test, as in `test -f FILE && JOB` and `check-master && JOB`.
+    /// The whole then fails
     /// when there is nothing to do.
     pub(in crate::crontab) fn is_guarded(&self) -> bool {
         let follows_success = self
             .work
             .first()
             .is_some_and(|first| !first.runs_on_failure);
-        follows_success && self.preparation.iter().any(Pipeline::has_test)
+        let before_last = self.work.iter().rev().skip(1);
+        let mut deciding = before_last.flat_map(|it| all_steps(it.tokens));
+        (follows_success && self.preparation.iter().any(Pipeline::has_test))
+            || deciding.any(|step| is_named_after_role(&step))
     }
 }
 
@@ -174,7 +178,11 @@ pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
 /// Unlike [`is_test`], this counts any program that is named after the role of a host. That is enough to leave an
 /// entry unchanged, but not to pass over its status: `backup-master` is a job.
 pub(super) fn may_be_test(step: &ShellStep) -> bool {
-    is_test(step) || has_word_in_name(step, "leader master primary")
+    is_test(step) || is_named_after_role(step)
+}
+
+fn is_named_after_role(step: &ShellStep) -> bool {
+    has_word_in_name(step, "leader master primary")
 }
 
 fn has_word_in_name(step: &ShellStep, words: &str) -> bool {

@@ -237,6 +237,7 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         if /opt/check; then JOB; else logger standby; exit 0; fi =>
         JOB; if [ $? != 0 ]; then mail ops; exit $?; fi; /opt/b => with $s in place of the next $?
         /opt/check && JOB || echo standby      => goes before the job, as CHECK || exit 0
+        curl -f u/primary && JOB || echo no    => only if all hosts get the same answer
         if ! JOB; then s=$?; exit $s; fi       => end the branch for its failure with exit 1
         JOB; /opt/other; curl u/$?             => into a script
         JOB; echo $?; exit $?                  => status of echo, not of job
@@ -555,6 +556,7 @@ fn a_job_that_is_named_after_the_role_of_a_host_is_not_taken_for_a_test() {
         JOB; m=$(/opt/backup-master.sh) || echo no => backup-master.sh may be one of them
         dump -h "$(/opt/find-primary)" | gzip >f   => a failure of find-primary may still count
         /opt/check-master && JOB || echo standby   => is the job, keep
+        /opt/check-master && JOB; curl u/$?        => whichever program is the job
         /opt/check-master || exit 0; JOB           =>"#;
     assert_remarks(table);
 }
