@@ -30,13 +30,21 @@ pub(super) fn transfers_file(request: &ShellStep) -> bool {
         || values_of_option(request, takes_file).any(is_file)
         || (saves_by_default && request.arguments().any(names_file))
         || values_of_option(request, DATA_OPTIONS).any(|data| data.starts_with('@'))
+        || values_of_option(request, "--data-urlencode").any(encodes_file)
         || request.arguments().any(inserts_file)
         || arguments_beside_url(request).any(substitutes_file)
 }
 
-/// As curl does for `@FILE`, `NAME=@FILE`, `NAME=<FILE` and `NAME@/FILE`.
+/// As `NAME@FILE` does, unlike `NAME=TEXT`.
+fn encodes_file(data: &str) -> bool {
+    data.split('=')
+        .next()
+        .is_some_and(|name| name.contains('@'))
+}
+
+/// As curl does for `@FILE`, `NAME=@FILE` and `NAME=<FILE`.
 fn inserts_file(word: &str) -> bool {
-    word.starts_with('@') || ["=@", "=<", "@/"].iter().any(|it| word.contains(it))
+    word.starts_with('@') || ["=@", "=<"].iter().any(|it| word.contains(it))
 }
 
 fn substitutes_file(word: &str) -> bool {
@@ -56,6 +64,16 @@ pub(in crate::crontab) fn arguments_beside_url(request: &ShellStep) -> impl Iter
 
 pub(in crate::crontab) fn is_url(word: &str) -> bool {
     word.starts_with("http://") || word.starts_with("https://")
+}
+
+/// Returns whether the URLs of two requests show that they go to different servers.
+pub(in crate::crontab) fn have_different_servers(one: &ShellStep, other: &ShellStep) -> bool {
+    fn servers(request: &ShellStep) -> Vec<&str> {
+        let urls = request.arguments().filter(|it| is_url(it));
+        Vec::from_iter(urls.filter_map(|url| url.split('/').nth(2)))
+    }
+    let (one, other) = (servers(one), servers(other));
+    !one.is_empty() && !other.is_empty() && !one.iter().any(|it| other.contains(it))
 }
 
 /// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.

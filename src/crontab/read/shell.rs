@@ -205,7 +205,7 @@ pub(in crate::crontab) fn substitutions_as_written(text: &str) -> Vec<&str> {
     commands
 }
 
-/// Returns the text of a word with an `x` in place of each substitution in brackets or between backquotes.
+/// Returns the text of a word with an `x` in place of each `$(…)`, `${…}`, other `$`, or pair of backquotes.
 pub(in crate::crontab) fn with_placeholders(word: &str) -> String {
     let mut result = String::new();
     let mut letters = word.char_indices().peekable();

@@ -72,6 +72,8 @@ const REPLACEMENTS: &str = r#"
     JOB &>/dev/null && curl u          => --on-success 'curl u' -- /bin/sh -c 'JOB >/dev/null 2>&1'
     JOB && curl u && echo done         => --on-success 'curl u && echo done' -- JOB
     curl u/start && JOB && curl u      => --on-success 'curl u' -- /bin/sh -c '{ curl u/start || true; } && JOB'
+    curl https://a/go && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c '{ curl https://a/go || true; } && JOB'
+    curl -f https://b/primary && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'curl -f https://b/primary && JOB'
     curl u/start && JOB; curl u/$?     => -- /bin/sh -c '{ curl u/start || true; } && JOB; s=$?; curl u/$s; exit $s'
     m=$(JOB 2>&1); curl -d "$m" u/$?   => -- /bin/sh -c 'm=$(JOB 2>&1); s=$?; curl -d "$m" u/$s; exit $s'
     m="$(JOB 2>&1)" || echo "$m"       => -- /bin/sh -c 'm="$(JOB 2>&1)" || { s=$?; echo "$m"; exit $s; }'

@@ -162,7 +162,7 @@ fn a_request_that_sends_or_saves_a_file_is_not_moved_into_a_hook() {
     let table = r#"
         JOB && curl -fd "$(cat report)" u              =>
         JOB && curl -fd@report u                       =>
-        JOB && curl -f --data-urlencode text@/report u =>
+        JOB && curl -f --data-urlencode text@report u  =>
         JOB && curl -f -H "Token: $(cat token)" u      =>
         JOB && wget -qO- --post-data="$(cat report)" u =>
         JOB && wget -q "$(cat mirror)/data.csv"        =>

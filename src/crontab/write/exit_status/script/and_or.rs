@@ -10,6 +10,7 @@ use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out_status};
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
+use crate::crontab::judge::requests::have_different_servers;
 use crate::crontab::judge::roles::{Parts, Role, role_of_step};
 use crate::crontab::read::shell;
 use crate::crontab::read::steps::{ShellStep, all_steps, captured};
@@ -42,7 +43,7 @@ impl Script<'_, '_> {
     }
 
     /// Keeps the job from depending on the request in `curl URL/start && JOB`. That may also be a check,
-    /// so it is taken for a ping only if another one follows the job.
+    /// so it is taken for a ping only if another one to the same server follows the job.
     fn ping_before_job(&mut self, work: &[Pipeline<'_>]) {
         let [first, .., last] = work else { return };
         // The job may need an answer that is kept in a variable.
@@ -51,7 +52,11 @@ impl Script<'_, '_> {
             return;
         }
         let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();
-        let is_ping = |step: &ShellStep| role_of_step(step, false) == Role::Ping;
+        let start = all_steps(first.tokens);
+        let is_ping = |step: &ShellStep| {
+            role_of_step(step, false) == Role::Ping
+                && !start.iter().any(|it| have_different_servers(it, step))
+        };
         if last.role() > Role::Ping && all_steps(&rest).iter().any(is_ping) {
             self.stop_counting(first.tokens);
             self.ignore_failure(span_of(first.tokens));
