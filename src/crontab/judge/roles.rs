@@ -92,8 +92,7 @@ pub(in crate::crontab) struct Parts<'a, 't> {
 
 impl Parts<'_, '_> {
     /// Returns whether the work depends on a test, as in `test -f FILE && JOB` and `check-master && JOB`.
-    /// The whole then fails
-    /// when there is nothing to do.
+    /// The whole then fails when there is nothing to do.
     pub(in crate::crontab) fn is_guarded(&self) -> bool {
         let follows_success = self
             .work
