@@ -48,9 +48,10 @@ async function acquire(program, key, folder) {
   args.push(`--while-pid=${pid}`, '--on-lost=printf %s "$DBLOCK_REASON" >"$LOST_FILE"');
   if (input("ttl")) args.push(`--ttl=${input("ttl")}`);
   const stdio = ["ignore", "pipe", "inherit"];
-  const child = spawn(program, args, { stdio, env: { ...env, LOST_FILE: lost } });
-  // A cancellation signals only this process.
+  // A cancellation signals only this process. The handlers come first, or an early signal would end it
+  // and leave dblock waiting. Node calls them from its event loop, so `child` exists by then.
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => child.kill(signal));
+  const child = spawn(program, args, { stdio, env: { ...env, LOST_FILE: lost } });
   let answer = "";
   child.stdout.on("data", (text) => (answer += text));
   const [status, signal] = await once(child, "close");

@@ -226,3 +226,25 @@ fn a_cancelled_action_stops_waiting() {
     let ended = main.wait().code(1);
     ended.stdout("::error::no lock: dblock ended with SIGINT\n");
 }
+
+#[test]
+fn an_action_that_is_cancelled_just_as_dblock_starts_stops_it() {
+    const SIGNAL_AFTER_SPAWN: &str = r#"
+        const processes = require("node:child_process");
+        const { spawn } = processes;
+        processes.spawn = (...args) => {
+          const child = spawn(...args);
+          process.kill(process.pid, "SIGTERM");
+          return child;
+        };"#;
+    let Some(job) = Job::new() else { return };
+    let store = &job.0.store;
+    let holder = store.shell("dblock acquire --key staging --ttl 1h");
+    holder.run().code(0);
+    let preload = store.file("cancel.js");
+    fs::write(&preload, SIGNAL_AFTER_SPAWN).expect("a file");
+    let main = job.main("staging").env("INPUT_WAIT", "1m");
+    let main = main.env("NODE_OPTIONS", format!("--require {}", preload.display()));
+    let ended = main.run().code(1);
+    ended.stdout("::error::no lock: dblock ended with SIGTERM\n");
+}
