@@ -16,7 +16,7 @@ use super::work::{does_work, is_own};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{ShellToken, substitutions_as_written};
 use crate::crontab::read::steps::{indirect_shell_call, shell_call, steps};
-use crate::crontab::read::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
+use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each command may take dry runs of its own, so an entry with more scripts and commands to look at is not offered.
 const LOOKS_MAX: usize = 64;
@@ -82,7 +82,15 @@ impl Search {
         self.count_look()?;
         let tokens = tokens_of_script(text);
         scope.has_pipefail |= sets_pipefail(&tokens);
-        let assignments = self.simple_commands(text, &tokens, scope)?;
+        let mut list = syntax::parse(&tokens).unwrap_or_default();
+        mark_errexit(&mut list, scope.has_errexit);
+        if list.is_empty() {
+            // Without its structure, no status is known to count.
+            self.name_programs(&tokens, scope.named);
+        }
+        self.follow_statuses(text, &list, scope)?;
+        // That has dealt with the substitutions whose status a command takes. The others only supply values.
+        let assignments = spans_of_assignments(&list);
         for word in tokens.iter().filter(|it| it.has_substitution()) {
             if !assignments.iter().any(|it| it.contains(&word.span.start)) {
                 for script in substitutions_as_written(&text[word.span.clone()]) {
@@ -93,50 +101,37 @@ impl Search {
         Ok(())
     }
 
-    /// Follows the status of each simple command. Returns where those stand that only set variables, because
-    /// their substitutions are dealt with.
-    fn simple_commands(
+    fn follow_statuses(
         &mut self,
         text: &str,
-        tokens: &[ShellToken],
+        list: &[AndOr<'_>],
         scope: Scope,
-    ) -> Result<Vec<Range<usize>>, Obstacle> {
-        let Some(mut list) = syntax::parse(tokens) else {
-            self.name_programs(tokens, scope.named);
-            return Ok(Vec::new());
-        };
-        mark_errexit(&mut list, scope.has_errexit);
-        let pipelines = innermost_pipelines(&list);
-        let commands = (pipelines.iter())
-            .flat_map(|pipeline| pipeline.commands.iter().map(move |it| (*pipeline, it)))
-            .filter(|(_, command)| matches!(command.kind, CommandKind::Simple));
-        let mut assignments = Vec::new();
-        for (pipeline, command) in commands {
+    ) -> Result<(), Obstacle> {
+        let pipelines = innermost_pipelines(list);
+        for (pipeline, command) in simple_commands(list) {
             let span = span_of(command.tokens);
             let written = &text[span.clone()];
             if scope.named == Named::None && !written.contains("$(") && !written.contains('`') {
                 continue;
             }
             self.count_look()?;
-            let only_assigns = command.tokens[0].is_assignment() && starts_nothing(command.tokens);
-            assignments.extend(only_assigns.then_some(span.clone()));
-            if ignores_failure_at(&list, span.start) {
+            if ignores_failure_at(list, span.start) {
                 continue;
             }
             let status_counts = scope.status_counts
                 && (scope.has_pipefail || !is_before_pipe(command, &pipelines))
-                && failure_of_any_round_fails_script(&list, pipeline.tokens);
+                && failure_of_any_round_fails_script(list, pipeline.tokens);
             let of_command = Scope {
                 status_counts,
                 ..scope
             };
-            if only_assigns {
-                self.assignment(written, precedes_all_work(pipeline, &list), of_command)?;
+            if only_assigns(command.tokens) {
+                self.assignment(written, precedes_all_work(pipeline, list), of_command)?;
             } else {
                 self.program(command.tokens, of_command)?;
             }
         }
-        Ok(assignments)
+        Ok(())
     }
 
     /// A command that only sets variables has the status of its last substitution: dash(1).
@@ -198,6 +193,20 @@ fn precedes_all_work(assignment: &Pipeline<'_>, script: &[AndOr<'_>]) -> bool {
     !follows_work && precedes_work(assignment, script)
 }
 
-fn starts_nothing(command: &[ShellToken]) -> bool {
-    steps(command).is_empty() && shell_call(command).is_none()
+/// Returns the simple commands of a list at any depth, each with its pipeline.
+fn simple_commands<'a, 't>(
+    list: &'a [AndOr<'t>],
+) -> impl Iterator<Item = (&'a Pipeline<'t>, &'a Command<'t>)> {
+    (innermost_pipelines(list).into_iter())
+        .flat_map(|pipeline| pipeline.commands.iter().map(move |it| (pipeline, it)))
+        .filter(|(_, command)| matches!(command.kind, CommandKind::Simple))
+}
+
+fn spans_of_assignments(list: &[AndOr<'_>]) -> Vec<Range<usize>> {
+    let commands = simple_commands(list).map(|(_, command)| command.tokens);
+    Vec::from_iter(commands.filter(|it| only_assigns(it)).map(span_of))
+}
+
+fn only_assigns(command: &[ShellToken]) -> bool {
+    command[0].is_assignment() && steps(command).is_empty() && shell_call(command).is_none()
 }
