@@ -176,12 +176,15 @@ fn describe(wrong: &WrongStatus) -> String {
              does work, or if {HAS_FALLBACK}, {SCRIPT}; otherwise write each mere ping as \
              {IGNORED_REQUEST}, and check again"
         ),
-        Err(Obstacle::TooIntricate)
+        Err(Obstacle::MayBeCheck) if matches!(wrong.cause, Cause::Ping { .. }) => {
+            remedy_in_outline(wrong) + "; then check again"
+        }
+        Err(Obstacle::TooIntricate | Obstacle::MayBeCheck)
             if matches!(wrong.cause, Cause::Loop { .. } | Cause::LostVariable { .. }) =>
         {
             SCRIPT_FOR_LOOP.to_owned()
         }
-        Err(Obstacle::TooIntricate) => format!("keep the key, and {SCRIPT}"),
+        Err(Obstacle::TooIntricate | Obstacle::MayBeCheck) => format!("keep the key, and {SCRIPT}"),
     };
     format!("{finding}; {remedy}")
 }
@@ -223,6 +226,13 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
         let requests = wrong.assumptions.counted_requests.join(" or ");
         conditions.push(format!(
             "a failure of {requests} is to fail the job (if not, use a script)"
+        ));
+    }
+    if !wrong.assumptions.possible_checks.is_empty() {
+        let requests = wrong.assumptions.possible_checks.join(" or ");
+        conditions.push(format!(
+            "a failure of {requests} is to skip the job (if that is only a ping, write it as \
+             {IGNORED_REQUEST})"
         ));
     }
     let mut text = format!("if {}, ", conditions.join(", and "));

@@ -66,16 +66,6 @@ pub(in crate::crontab) fn is_url(word: &str) -> bool {
     word.starts_with("http://") || word.starts_with("https://")
 }
 
-/// Returns whether the URLs of two requests show that they go to different servers.
-pub(in crate::crontab) fn have_different_servers(one: &ShellStep, other: &ShellStep) -> bool {
-    fn servers(request: &ShellStep) -> Vec<&str> {
-        let urls = request.arguments().filter(|it| is_url(it));
-        Vec::from_iter(urls.filter_map(|url| url.split('/').nth(2)))
-    }
-    let (one, other) = (servers(one), servers(other));
-    !one.is_empty() && !other.is_empty() && !one.iter().any(|it| other.contains(it))
-}
-
 /// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.
 pub(in crate::crontab) fn names_file(word: &str) -> bool {
     let url = as_url(word);

@@ -71,10 +71,12 @@ const REPLACEMENTS: &str = r#"
     JOB; /opt/b && curl u/$?           => -- /bin/sh -c 'JOB; s=$?; /opt/b && { curl u/$? || true; } || s=$?; exit $s'
     JOB &>/dev/null && curl u          => --on-success 'curl u' -- /bin/sh -c 'JOB >/dev/null 2>&1'
     JOB && curl u && echo done         => --on-success 'curl u && echo done' -- JOB
-    curl u/start && JOB && curl u      => --on-success 'curl u' -- /bin/sh -c '{ curl u/start || true; } && JOB'
-    curl https://a/go && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c '{ curl https://a/go || true; } && JOB'
-    curl -f https://b/primary && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'curl -f https://b/primary && JOB'
-    curl u/start && JOB; curl u/$?     => -- /bin/sh -c '{ curl u/start || true; } && JOB; s=$?; curl u/$s; exit $s'
+    curl u/start && JOB && curl u      => --on-success 'curl u' -- /bin/sh -c 'curl u/start && JOB'
+    { curl u/start || true; } && JOB && curl u => --on-success 'curl u' -- /bin/sh -c '{ curl u/start || true; } && JOB'
+    curl -f https://a/primary && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'curl -f https://a/primary && JOB'
+    curl -f https://b/primary && JOB && curl $PING => --on-success 'curl $PING' -- /bin/sh -c 'curl -f https://b/primary && JOB'
+    curl -f $(cat /b) && JOB && curl $(cat /a) => --on-success 'curl $(cat /a)' -- /bin/sh -c 'curl -f $(cat /b) && JOB'
+    curl u/start && JOB; curl u/$?     => -- /bin/sh -c 'curl u/start && JOB; s=$?; curl u/$s; exit $s'
     m=$(JOB 2>&1); curl -d "$m" u/$?   => -- /bin/sh -c 'm=$(JOB 2>&1); s=$?; curl -d "$m" u/$s; exit $s'
     m="$(JOB 2>&1)" || echo "$m"       => -- /bin/sh -c 'm="$(JOB 2>&1)" || { s=$?; echo "$m"; exit $s; }'
     m=$(curl v 2>&1) && JOB $m && curl u => -- /bin/sh -c 'm=$(curl v 2>&1) && JOB $m && { curl u || true; }'
@@ -151,7 +153,10 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         . /etc/env; JOB && curl $URL           => curl is PING
         curl -f u/run && curl u/ping           => the second curl is PING
         JOB && wget -qO- u/purge && curl u     => wget and curl are PINGS
-        curl u/start && JOB && curl u          => the first curl and the second curl are PINGS
+        curl u/start && JOB && curl u          => the second curl is PING, and a failure of the first curl DECIDES
+        curl u/start && JOB | gzip             => NO_CHECK, and a failure of curl DECIDES
+        curl u/start; JOB && curl u            => the second curl is PING
+        m=$(curl v 2>&1) && JOB $m | gzip      => NO_CHECK
         JOB; curl u/run                        => NO_CHECK, and curl is PING
         curl -f u/run; curl u/$?               => NO_CHECK, and the second curl is PING
         JOB; /opt/next $?                      => NO_CHECK, and next is PING
@@ -182,7 +187,7 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
         JOB && curl u; [ $? = 0 ] || curl v    => NO_CHECK, and the first curl and the second curl are PINGS, and NO_FALLBACK
         JOB && curl u || exit 1                => curl is PING
         JOB >log; curl -d @log u/${?}          => NO_CHECK, and curl is PING
-        JOB && curl u || { logger no; exit 1; }; /opt/b | logger => NO_CHECK, and curl is PING, and NO_FALLBACK
+        JOB && curl u || { logger no; exit 1; } => curl is PING, and NO_FALLBACK
         curl -f https://a/x | /opt/import      => NO_CHECK
         JOB; mv a b; echo done                 => NO_CHECK, and a failure of mv HIDDEN
         tar cf a b; JOB; aws s3 cp a c; rm a   => NO_CHECK, and a failure of tar or aws HIDDEN";
@@ -198,6 +203,10 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             .replace(
                 "NO_FALLBACK",
                 "a failed ping needs no second try or other reaction (otherwise use a script)",
+            )
+            .replace(
+                "DECIDES",
+                "is to skip the job (if that is only a ping, write it as { REQUEST || true; })",
             )
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");

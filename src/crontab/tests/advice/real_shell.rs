@@ -34,12 +34,29 @@ const SUBSTITUTIONS: &str = r#"
     export out=$(@)
     logger "$(@)""#;
 
+/// In each of these, a request decides whether the job at `@` runs, as one that asks for the host's role does.
+const CHECKS: &str = "
+    wget -qO- u && @
+    wget -qO- u || exit; @
+    set -e; wget -qO- u; @
+    /opt/first && wget -qO- u && @
+    /opt/first && wget -qO- u || exit 0; @
+    /opt/first && wget -qO- u || { logger standby; exit 1; }; @
+    set -e; /opt/first && wget -qO- u; @
+    (/opt/first && wget -qO- u) && @
+    (/opt/first; wget -qO- u) && @
+    { /opt/first && wget -qO- u; } && @
+    set -o pipefail; (/opt/first && wget -qO- u) | logger && @
+    /opt/first && wget -qO- u; ok=$?; [ $ok = 0 ] || exit $ok; @
+    bash -c '/opt/first && wget -qO- u' && @
+    bash -c '/opt/first; wget -qO- u' || exit; @";
+
 /// The stand-ins for the programs print their names, and fail if `$failing` names them. In the last
 /// round of a loop they succeed, because any loop has the status of that one.
 const STAND_INS: &str = r#"
     exec 3>&1
     stand_in() { printf '%s ' "$1" >&3; [ "$1" != "$failing" ] || [ "$2" = b ]; }
-    for name in first second curl date logger; do eval "$name() { stand_in $name \$1; }"; done"#;
+    for name in first second curl date logger wget; do eval "$name() { stand_in $name \$1; }"; done"#;
 
 /// What a script has done: the programs that it has called, and whether it has succeeded.
 struct Run {
@@ -47,9 +64,16 @@ struct Run {
     has_succeeded: bool,
 }
 
+impl Run {
+    fn has_called(&self, program: &str) -> bool {
+        self.programs.iter().any(|it| it == program)
+    }
+}
+
+/// `set -a` passes the stand-ins on to inner shells.
 fn run(script: &str, failing: &str) -> Run {
     let script = format!(
-        "failing={failing}{STAND_INS}\n{}",
+        "set -a; failing={failing}{STAND_INS}\n{}",
         script.replace("/opt/", "")
     );
     #[expect(clippy::disallowed_methods, reason = "the test needs a shell")]
@@ -114,7 +138,7 @@ fn a_command_without_a_remark_and_an_entry_to_write_instead_tell_the_truth() {
         assert!(!run(&script, "first").has_succeeded, "{script}");
         assert!(!run(&script, "second").has_succeeded, "{script}");
         // A pipe under `set -e` is the one exception, which the remark states.
-        let starts_second = |script| run(script, "first").programs.contains(&"second".to_owned());
+        let starts_second = |script| run(script, "first").has_called("second");
         if !(command.starts_with("set -e") && command.contains("| logger;")) {
             assert_eq!(starts_second(&script), starts_second(&command), "{script}");
         }
@@ -147,4 +171,25 @@ fn an_entry_to_write_instead_hides_no_job_in_a_substitution_without_saying_so() 
         stated_conditions >= 10,
         "only {stated_conditions} conditions"
     );
+}
+
+#[test]
+fn an_entry_to_write_instead_never_starts_a_job_that_a_failed_check_skips() {
+    let lines = |text: &'static str| text.trim().lines().map(str::trim);
+    let mut new_entries = 0;
+    for check in lines(CHECKS) {
+        for job in lines(PLACES).chain(["@; curl u/$?", "out=$(@)"]) {
+            let command = check.replace('@', &job.replace('@', "/opt/second"));
+            assert!(!run(&command, "wget").has_called("second"), "{command}");
+            let advice = advice_for(&converted_entry(&command)).pop();
+            let Some(entry) = advice.and_then(|it| it.entry) else {
+                continue;
+            };
+            let script = script_of(&entry);
+            assert!(run(&script, "none").has_called("second"), "{entry}");
+            assert!(!run(&script, "wget").has_called("second"), "{entry}");
+            new_entries += 1;
+        }
+    }
+    assert!(new_entries >= 10, "only {new_entries} new entries");
 }

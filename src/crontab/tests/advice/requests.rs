@@ -92,7 +92,7 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB; [ $? = 0 ] && curl u || exit 1    => job counts as failed
         JOB; [ $? = 0 ] && curl u || { curl v; exit 1; } => job counts as failed
         JOB || exit; curl -d at=$(hostname) u || curl v => job counts as failed
-        set -e; JOB; curl u && curl v || exit 1; /opt/b => must not fail the job
+        set -e; JOB; curl u && curl v || exit 1; /opt/b => job counts as failed
         JOB || exit; curl u || { logger again; curl u; } || exit 1 =>
         JOB && { curl u || { sleep 5; curl u; } || true; } =>
         JOB && { curl u || { curl v; date; }; } =>
@@ -132,6 +132,18 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB && curl -f -d @- u <dump           =>
         set -e; JOB; { curl u; } | logger      =>
         /opt/check || exit 0; curl -f u        =>";
+    assert_remarks(table);
+}
+
+#[test]
+fn there_is_no_new_entry_that_ignores_a_request_on_which_a_later_command_depends() {
+    let table = "
+        /opt/pre && curl -f u || exit 1; JOB   => has to stay where it is
+        (/opt/pre && curl -f u) && JOB         => has to stay where it is
+        flock /l -c '/opt/pre && curl -f u' && JOB => has to stay where it is
+        JOB && curl u || { logger no; exit 1; }; /opt/b | logger => move the command into a script
+        JOB && curl u && echo done             => write instead
+        sh -c 'JOB; date' && /opt/b            => write instead";
     assert_remarks(table);
 }
 

@@ -61,6 +61,8 @@ pub(in crate::crontab) enum Obstacle {
     StillHidden { job: String },
     /// With the changes, the failure of this request would fail the job.
     PingWouldCount { ping: String },
+    /// The changes would ignore a failure that keeps a later command from running, as that of a check does.
+    MayBeCheck,
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,
 }
@@ -82,4 +84,7 @@ pub(in crate::crontab) struct Assumptions {
     pub stay_hidden: Vec<String>,
     /// The requests whose failures count. They must be a part of the work.
     pub counted_requests: Vec<String>,
+    /// The requests whose failures still skip work, as in `curl URL && JOB`. That is right for a check, but
+    /// not for a ping.
+    pub possible_checks: Vec<String>,
 }

@@ -124,6 +124,17 @@ pub(super) fn reactions_to_failure(
     commands
 }
 
+/// Returns those that run only if it succeeds, with the same exception.
+pub(super) fn skipped_by_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Vec<(usize, String)> {
+    let mut skipped = Vec::new();
+    for without_failure in good_runs(End::Script, job) {
+        let bad_run = play(script, without_failure.failing(FAILURES[0], usize::MAX));
+        let in_good_run = play(script, without_failure).commands.into_iter();
+        skipped.extend(in_good_run.filter(|it| !bad_run.commands.contains(it) && it.1 != "exit"));
+    }
+    skipped
+}
+
 /// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.
 pub(super) fn is_lost_in_trap(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
     (bad_runs(script, job, usize::MAX).iter()).any(|run| run.has_lost_failure_in_trap)

@@ -55,6 +55,8 @@ pub(super) struct Script<'s, 'a> {
     needs_pipefail: bool,
     /// Where the commands stand whose failures stop counting.
     reports: Vec<Range<usize>>,
+    /// Where the inner scripts begin in which the failure of a program stops counting.
+    scripts_with_reports: Vec<usize>,
 }
 
 impl<'s, 'a> Script<'s, 'a> {
@@ -81,6 +83,7 @@ impl<'s, 'a> Script<'s, 'a> {
             has_errexit: false,
             needs_pipefail: false,
             reports: Vec::new(),
+            scripts_with_reports: Vec::new(),
         }
     }
 

@@ -7,13 +7,14 @@ use super::cause::Obstacle;
 use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
 use super::dry_run::{
     Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script,
-    reactions_to_failure,
+    reactions_to_failure, skipped_by_failure,
 };
 use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
+use super::unclear::may_do_work;
 use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::steps::all_steps;
+use crate::crontab::read::steps::{all_steps, captured};
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.
@@ -25,6 +26,8 @@ pub(super) struct Rewrite<'a, 't> {
     pub new: &'a [AndOr<'t>],
     /// Where the commands stand in the old script that the warning takes for mere reports.
     pub reports: Vec<Range<usize>>,
+    /// Where its inner scripts begin that have such a report.
+    pub scripts_with_reports: Vec<usize>,
     pub had_pipefail: bool,
     pub adds_pipefail: bool,
 }
@@ -38,6 +41,9 @@ pub(super) struct Caveats<'a, 't> {
     pub drops_fallback: bool,
     /// The requests that send or save a file, and whose failures count. Each may still be a mere report.
     pub counted_requests: Vec<&'a Command<'t>>,
+    /// The requests that look like pings, but whose failures skip work. Nothing tells `curl URL/start && JOB`
+    /// from `curl URL/primary && JOB`, so they stay as they are.
+    pub possible_checks: Vec<&'a Pipeline<'t>>,
 }
 
 /// One program, as it stands in either script.
@@ -55,6 +61,9 @@ impl<'a, 't> Rewrite<'a, 't> {
         if programs.len() > PROGRAMS_MAX {
             return Err(Obstacle::TooIntricate);
         }
+        if programs.iter().any(|it| self.may_disable_check(it.old)) {
+            return Err(Obstacle::MayBeCheck);
+        }
         let is_report = |it: &Program<'_, '_>| self.is_in_report(span_of(it.old.tokens).start);
         let drops_fallback = (programs.iter()).any(|it| is_report(it) && self.drops_fallback(it));
         programs.retain(|it| !is_report(it));
@@ -67,6 +76,7 @@ impl<'a, 't> Rewrite<'a, 't> {
         }
         let skips_commands = programs.iter().any(|it| self.hidden_failure_skips_more(it));
         let counted_requests = self.requests_that_count(&programs);
+        let possible_checks = self.possible_checks(&programs);
         programs.retain(|it| all_steps(it.old.tokens).iter().any(does_work));
         let hidden = self.hidden_programs(&programs)?;
         match self.ping_that_counts() {
@@ -76,12 +86,35 @@ impl<'a, 't> Rewrite<'a, 't> {
                 skips_commands,
                 drops_fallback,
                 counted_requests,
+                possible_checks,
             }),
         }
     }
 
     fn is_in_report(&self, offset: usize) -> bool {
         self.reports.iter().any(|report| report.contains(&offset))
+    }
+
+    /// Returns whether a program's failure stops counting, although it keeps a command from running today. After
+    /// `PREPARE && curl URL/primary || exit; JOB`, a standby would then run the job.
+    fn may_disable_check(&self, program: &Pipeline<'_>) -> bool {
+        let span = span_of(program.tokens);
+        let stops_counting = self.is_in_report(span.start)
+            || self.scripts_with_reports.iter().any(|it| span.contains(it));
+        stops_counting
+            && (skipped_by_failure(self.old, program.tokens).iter())
+                .any(|(offset, _)| !self.is_in_report(*offset))
+    }
+
+    fn possible_checks(&self, programs: &[Program<'a, 't>]) -> Vec<&'a Pipeline<'t>> {
+        let checks = programs.iter().filter(|it| {
+            // The job may need an answer that is kept in a variable.
+            let may_be_ping = it.old.is_ping()
+                && captured(it.old.tokens).is_none()
+                && !may_do_work(std::slice::from_ref(it.old));
+            may_be_ping && effect_of_failure(self.new, it.new.tokens) == Effect::FailsAtOnce
+        });
+        Vec::from_iter(checks.map(|it| it.old))
     }
 
     /// Returns whether the failure of a program newly keeps a command from running, if a pipe, a loop or another

@@ -63,7 +63,7 @@ pub(super) struct Outcome {
     pub messages: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
-    /// Where each command stands that has run, and its program. The job and assignments are left out.
+    /// Where each command stands that has run, and its program. The job and plain assignments are left out.
     pub commands: Vec<(usize, String)>,
     /// The words of each command that has done work, as far as they are known. The job has none.
     pub work: Vec<Vec<Option<String>>>,

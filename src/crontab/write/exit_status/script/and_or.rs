@@ -1,7 +1,5 @@
 //! Pipelines that are joined by `&&` and `||`: the work, the pings after it, and the handlers of its failure.
 
-use std::ops::Range;
-
 use super::super::cause::{Cause, Obstacle};
 use super::super::dry_run::Rounds;
 use super::super::exit::{TESTS, is_exit, is_exit_with_chosen_status};
@@ -10,18 +8,16 @@ use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out_status};
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
-use crate::crontab::judge::requests::have_different_servers;
-use crate::crontab::judge::roles::{Parts, Role, role_of_step};
+use crate::crontab::judge::roles::{Parts, role_of_step};
 use crate::crontab::read::shell;
-use crate::crontab::read::steps::{ShellStep, all_steps, captured};
-use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
+use crate::crontab::read::steps::{ShellStep, all_steps};
+use crate::crontab::read::syntax::{AndOr, span_of};
 
 impl Script<'_, '_> {
     /// Rewrites pipelines that are joined by `&&` and `||`, and follow the commands `before`.
     pub(super) fn and_or(&mut self, and_or: &AndOr<'_>, before: &[AndOr<'_>], position: Position) {
         let parts = and_or.parts();
         self.work(&parts, position);
-        self.ping_before_job(parts.work);
         let job = name_of_work(and_or);
         self.handlers(&parts, job.clone(), position);
         // As in `JOB || exit && JOB2`.
@@ -39,27 +35,6 @@ impl Script<'_, '_> {
             if at == 0 || !logs_ping(pipeline) {
                 self.pipeline(pipeline, position.of_part(is_last));
             }
-        }
-    }
-
-    /// Keeps the job from depending on the request in `curl URL/start && JOB`. That may also be a check,
-    /// so it is taken for a ping only if another one to the same server follows the job.
-    fn ping_before_job(&mut self, work: &[Pipeline<'_>]) {
-        let [first, .., last] = work else { return };
-        // The job may need an answer that is kept in a variable.
-        let keeps_answer = captured(first.tokens).is_some();
-        if !first.is_ping() || keeps_answer || may_do_work(&work[..1]) {
-            return;
-        }
-        let rest = shell::tokens(&self.text[span_of(last.tokens).end..]).unwrap_or_default();
-        let start = all_steps(first.tokens);
-        let is_ping = |step: &ShellStep| {
-            role_of_step(step, false) == Role::Ping
-                && !start.iter().any(|it| have_different_servers(it, step))
-        };
-        if last.role() > Role::Ping && all_steps(&rest).iter().any(is_ping) {
-            self.stop_counting(first.tokens);
-            self.ignore_failure(span_of(first.tokens));
         }
     }
 
@@ -97,13 +72,9 @@ impl Script<'_, '_> {
             self.context.hook = Some(hook);
             self.edits.replace(span_of(work.tokens).end..span.start, "");
         } else {
-            self.ignore_failure(span);
+            self.edits.insert(span.start, "{ ");
+            self.edits.insert(span.end, " || true; }");
         }
-    }
-
-    fn ignore_failure(&mut self, span: Range<usize>) {
-        self.edits.insert(span.start, "{ ");
-        self.edits.insert(span.end, " || true; }");
     }
 
     /// Turns `JOB || HANDLER` into `JOB || { s=$?; HANDLER; exit $s; }`.

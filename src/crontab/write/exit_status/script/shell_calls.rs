@@ -87,6 +87,7 @@ impl<'s, 'a> Script<'s, 'a> {
         let job = self.context.job;
         let is_dash = self.context.is_on_this_host
             && self.context.host.is_dash(&call.program.text, job.path());
+        let earlier_reports = self.context.assumptions.only_report.len();
         let mut inner = Script::new(text, self.context, self.depth + 1);
         inner.commands = &list;
         inner.shell = call.program.file_name().to_owned();
@@ -106,14 +107,22 @@ impl<'s, 'a> Script<'s, 'a> {
         if needs_pipefail && is_dash && differs_in_bash(text, has_errexit) {
             self.give_up(Obstacle::TooIntricate);
         }
+        if self.context.assumptions.only_report.len() > earlier_reports {
+            self.scripts_with_reports.push(call.script.span.start);
+        }
+        self.replace_script(call, &script, needs_pipefail);
+    }
 
+    fn replace_script(&mut self, call: &ShellCall, script: &str, needs_pipefail: bool) {
+        let job = self.context.job;
+        let written = &self.text[call.script.span.clone()];
         let mut word = written.to_owned();
-        if script != *text {
+        if script != call.script.text {
             // Within double quotes, the outer shell has a say in what the script is.
             if call.script.kind != TokenKind::Literal && unquoted(written).is_none() {
                 self.give_up(Obstacle::TooIntricate);
             }
-            word = quoted(&script);
+            word = quoted(script);
         }
         if needs_pipefail && call.is_shell() {
             let name = &self.text[call.program.span.clone()];
@@ -222,6 +231,7 @@ impl<'s, 'a> Script<'s, 'a> {
             old: self.commands,
             new: &new,
             reports: self.reports.clone(),
+            scripts_with_reports: self.scripts_with_reports.clone(),
             had_pipefail: self.has_pipefail,
             adds_pipefail: self.needs_pipefail,
         };
@@ -241,9 +251,12 @@ impl<'s, 'a> Script<'s, 'a> {
         );
         let requests = caveats.counted_requests.iter();
         let requests = Vec::from_iter(requests.flat_map(|it| self.names_of_work(it.tokens)));
+        let checks = caveats.possible_checks.iter();
+        let checks = Vec::from_iter(checks.flat_map(|it| self.names_of_work(it.tokens)));
         let assumptions = &mut self.context.assumptions;
         assumptions.stay_hidden.extend(hidden);
         assumptions.counted_requests.extend(requests);
+        assumptions.possible_checks.extend(checks);
         assumptions.skips_commands |= caveats.skips_commands;
         assumptions.drops_fallback |= caveats.drops_fallback;
     }
