@@ -1,6 +1,7 @@
 //! Finds what may be wrong with a crontab, although each of its lines can run.
 
 use std::collections::{HashMap, HashSet};
+use std::mem::discriminant;
 
 use crate::crontab::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
 use crate::crontab::judge::certainly_local::is_certainly_host_local;
@@ -106,14 +107,19 @@ pub(in crate::crontab) fn doubtful_conversions(
     let named = named_keys(table);
     let original_text = undo(table).unwrap_or_default().text;
     let mut reviews = HashMap::new();
-    let Ok(originals) = Table::read(&original_text, Some(table.format), host) else {
+    let plain_text = original_text.replace(" -o pipefail -c ", " -c ");
+    let read = |text| Table::read(text, Some(table.format), host);
+    let (Ok(originals), Ok(plain)) = (read(&original_text), read(&plain_text)) else {
         return reviews;
     };
-    for (job, original) in table.jobs.iter().zip(&originals.jobs) {
+    for ((job, original), without_pipefail) in
+        table.jobs.iter().zip(&originals.jobs).zip(&plain.jobs)
+    {
         if let Some(locked) = Locked::of(job)
             && locked.is_converted(job, &named)
         {
-            reviews.insert(job.line, review_conversion(job, &locked, original, host));
+            let review = review_conversion(job, &locked, original, without_pipefail, host);
+            reviews.insert(job.line, review);
         }
     }
     reviews
@@ -123,6 +129,7 @@ fn review_conversion(
     job: &JobLine<'_>,
     locked: &Locked<'_>,
     original: &JobLine<'_>,
+    without_pipefail: &JobLine<'_>,
     host: &dyn CronHost,
 ) -> Review {
     let mut texts = differences(job, locked, host);
@@ -138,7 +145,7 @@ fn review_conversion(
     if job.directive.is_some() {
         return Review { texts, doubt: None };
     }
-    let doubt = doubts(original, host)
+    let doubt = doubts_about_both(original, without_pipefail, host)
         .into_iter()
         .filter(|doubt| *doubt != Doubt::TestOfResult)
         .find(|doubt| !is_remedied(*doubt, locked));
@@ -146,6 +153,21 @@ fn review_conversion(
         texts.push(format!("{doubt}; {}", remedies::of_converted(doubt)));
     }
     Review { texts, doubt }
+}
+
+/// Behind `-o pipefail`, the rules take a whole script for one argument, which may look like a URL. They have to,
+/// because earlier versions convert by them. But dblock suggests that option, so it must raise no doubt by itself.
+fn doubts_about_both(
+    original: &JobLine<'_>,
+    without_pipefail: &JobLine<'_>,
+    host: &dyn CronHost,
+) -> Vec<Doubt> {
+    let mut found = doubts(original, host);
+    if original.command != without_pipefail.command {
+        let kinds = Vec::from_iter(doubts(without_pipefail, host).iter().map(discriminant));
+        found.retain(|doubt| kinds.contains(&discriminant(doubt)));
+    }
+    found
 }
 
 /// Returns in which ways a converted job is started differently than cron started it.
