@@ -9,6 +9,7 @@ const REPLACEMENTS: &str = r#"
     (cd /srv && JOB) | logger          => -- bash -o pipefail -c '(cd /srv && JOB) | logger'
     { JOB; echo done; } | logger       => -- bash -o pipefail -c '{ JOB; s=$?; echo done; exit $s; } | logger'
     curl -f https://a/x | /opt/import  => -- bash -o pipefail -c 'curl -f https://a/x | /opt/import'
+    curl -f http://localhost/x | tee /var/log/x => -- bash -o pipefail -c 'curl -f http://localhost/x | tee /var/log/x'
     if [ -d a ]; then JOB; fi | ts     => -- bash -o pipefail -c 'if [ -d a ]; then JOB; fi | ts'
     JOB | while read l; do logger $l; done => -- bash -o pipefail -c 'JOB | while read l; do logger $l; done'
     logger go; (JOB; curl u/$?)        => -- /bin/sh -c 'logger go; (JOB; s=$?; curl u/$s; exit $s)'
@@ -218,6 +219,18 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             .expect(&text);
         assert!(!rest.starts_with("and "), "{command}: {text}");
     }
+}
+
+#[test]
+fn no_entry_fails_on_a_day_when_its_test_finds_nothing_to_do() {
+    let table = r"
+        [ $(date +\%d) = 01 ] && JOB &         => move the command into a script
+        { test -f a && JOB; } &                => move the command into a script
+        ([ $(date +\%d) = 01 ] && JOB) | ts    => move the command into a script
+        [ $(date +\%d) = 01 ] && JOB | ts      => write instead
+        [ -f a ] || JOB &                      => write instead
+        JOB && test -s out &                   => write instead";
+    assert_remarks(table);
 }
 
 #[test]

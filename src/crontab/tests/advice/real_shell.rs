@@ -48,6 +48,10 @@ const CHECKS: &str = "
     { /opt/first && wget -qO- u; } && @
     set -o pipefail; (/opt/first && wget -qO- u) | logger && @
     /opt/first && wget -qO- u; ok=$?; [ $ok = 0 ] || exit $ok; @
+    /opt/first && wget -qO- u || exit; case $day in 6|7) ;; *) @;; esac
+    wget -qO- u | logger && exit; @
+    ! wget -qO- u | logger && @
+    (wget -qO- u; date) && exit; @
     bash -c '/opt/first && wget -qO- u' && @
     bash -c '/opt/first; wget -qO- u' || exit; @";
 
@@ -186,7 +190,11 @@ fn an_entry_to_write_instead_never_starts_a_job_that_a_failed_check_skips() {
                 continue;
             };
             let script = script_of(&entry);
-            assert!(run(&script, "none").has_called("second"), "{entry}");
+            assert_eq!(
+                run(&script, "none").programs,
+                run(&command, "none").programs,
+                "{entry}"
+            );
             assert!(!run(&script, "wget").has_called("second"), "{entry}");
             new_entries += 1;
         }

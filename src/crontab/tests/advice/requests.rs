@@ -140,6 +140,9 @@ fn there_is_no_new_entry_that_ignores_a_request_on_which_a_later_command_depends
     let table = "
         /opt/pre && curl -f u || exit 1; JOB   => has to stay where it is
         (/opt/pre && curl -f u) && JOB         => has to stay where it is
+        (/opt/pre && curl -f u) && curl -f u/run => has to stay where it is
+        /opt/pre && curl -f u; [ $? = 0 ] && curl -f u/run => has to stay where it is
+        /opt/pre && curl -f u || exit; >flag   => has to stay where it is
         flock /l -c '/opt/pre && curl -f u' && JOB => has to stay where it is
         JOB && curl u || { logger no; exit 1; }; /opt/b | logger => move the command into a script
         JOB && curl u && echo done             => write instead

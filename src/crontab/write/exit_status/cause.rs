@@ -61,7 +61,7 @@ pub(in crate::crontab) enum Obstacle {
     StillHidden { job: String },
     /// With the changes, the failure of this request would fail the job.
     PingWouldCount { ping: String },
-    /// The changes would ignore a failure that keeps a later command from running, as that of a check does.
+    /// The changes would alter the effect of a command that decides whether other work runs.
     MayBeCheck,
     /// The quoting or the operators allow no change that is certain to keep the meaning.
     TooIntricate,

@@ -124,15 +124,24 @@ pub(super) fn reactions_to_failure(
     commands
 }
 
-/// Returns those that run only if it succeeds, with the same exception.
-pub(super) fn skipped_by_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Vec<(usize, String)> {
-    let mut skipped = Vec::new();
-    for without_failure in good_runs(End::Script, job) {
-        let bad_run = play(script, without_failure.failing(FAILURES[0], usize::MAX));
-        let in_good_run = play(script, without_failure).commands.into_iter();
-        skipped.extend(in_good_run.filter(|it| !bad_run.commands.contains(it) && it.1 != "exit"));
-    }
-    skipped
+/// Returns where the pipelines begin that the shell reaches only if that at the beginning of `job` succeeds.
+pub(super) fn skipped_by_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Vec<usize> {
+    let runs = bad_runs(script, job, 0)
+        .into_iter()
+        .zip(bad_runs(script, job, usize::MAX));
+    Vec::from_iter(runs.flat_map(|(good_run, bad_run)| &good_run.reached - &bad_run.reached))
+}
+
+/// Returns whether the script succeeds after a failure of that pipeline, with work or a request that it otherwise
+/// leaves out.
+pub(super) fn failure_chooses_other_work(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
+    let mut runs = bad_runs(script, job, 0)
+        .into_iter()
+        .zip(bad_runs(script, job, 1));
+    runs.any(|(good_run, bad_run)| {
+        bad_run.status == 0
+            && (starts_work(&good_run, &bad_run) || has_own_message(&good_run, &bad_run))
+    })
 }
 
 /// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.
@@ -162,11 +171,18 @@ fn effect(good_run: &Outcome, bad_run: &Outcome) -> Effect {
 
 /// A check decides about other work. Either its failure starts that work, or no message or variable tells of it.
 fn is_like_check(good_run: &Outcome, bad_run: &Outcome) -> bool {
-    let starts_work = bad_run.work.iter().any(|it| !good_run.work.contains(it));
-    let has_own_message = (bad_run.messages.iter()).any(|it| !good_run.messages.contains(it));
     let has_own_exit = bad_run.exit_with_variable.is_some()
         && bad_run.exit_with_variable != good_run.exit_with_variable;
-    starts_work || (bad_run.work != good_run.work && !has_own_message && !has_own_exit)
+    let is_silent = !has_own_message(good_run, bad_run) && !has_own_exit;
+    starts_work(good_run, bad_run) || (bad_run.work != good_run.work && is_silent)
+}
+
+fn starts_work(good_run: &Outcome, bad_run: &Outcome) -> bool {
+    bad_run.work.iter().any(|it| !good_run.work.contains(it))
+}
+
+fn has_own_message(good_run: &Outcome, bad_run: &Outcome) -> bool {
+    (bad_run.messages.iter()).any(|it| !good_run.messages.contains(it))
 }
 
 fn counts_at(end: End, script: &[AndOr<'_>], job: &[ShellToken], rounds: Rounds) -> bool {

@@ -1,20 +1,21 @@
 //! Plays a rewritten script through before it is offered. Each of its changes is right for one construct, but
 //! knows nothing of the commands around that.
 
+mod checks;
+
 use std::ops::Range;
 
 use super::cause::Obstacle;
 use super::counted_ping::{counted_ping, ping_that_pipefail_would_count};
 use super::dry_run::{
     Effect, Rounds, commands_that_run, effect_of_failure, failure_fails_script,
-    reactions_to_failure, skipped_by_failure,
+    reactions_to_failure,
 };
 use super::main_program::{innermost_pipelines, is_before_pipe};
 use super::names::main_program;
-use super::unclear::may_do_work;
 use super::work::{does_work, is_likely_job, is_own_program};
 use crate::crontab::judge::roles::Role;
-use crate::crontab::read::steps::{all_steps, captured};
+use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Command, CommandKind, Pipeline, span_of};
 
 /// Each program takes dry runs of its own, so a script with more is not tried, and gets no new entry.
@@ -41,8 +42,7 @@ pub(super) struct Caveats<'a, 't> {
     pub drops_fallback: bool,
     /// The requests that send or save a file, and whose failures count. Each may still be a mere report.
     pub counted_requests: Vec<&'a Command<'t>>,
-    /// The requests that look like pings, but whose failures skip work. Nothing tells `curl URL/start && JOB`
-    /// from `curl URL/primary && JOB`, so they stay as they are.
+    /// The requests that look like pings, but whose failures skip work.
     pub possible_checks: Vec<&'a Pipeline<'t>>,
 }
 
@@ -61,7 +61,7 @@ impl<'a, 't> Rewrite<'a, 't> {
         if programs.len() > PROGRAMS_MAX {
             return Err(Obstacle::TooIntricate);
         }
-        if programs.iter().any(|it| self.may_disable_check(it.old)) {
+        if self.may_change_check(&programs) {
             return Err(Obstacle::MayBeCheck);
         }
         let is_report = |it: &Program<'_, '_>| self.is_in_report(span_of(it.old.tokens).start);
@@ -95,36 +95,19 @@ impl<'a, 't> Rewrite<'a, 't> {
         self.reports.iter().any(|report| report.contains(&offset))
     }
 
-    /// Returns whether a program's failure stops counting, although it keeps a command from running today. After
-    /// `PREPARE && curl URL/primary || exit; JOB`, a standby would then run the job.
-    fn may_disable_check(&self, program: &Pipeline<'_>) -> bool {
-        let span = span_of(program.tokens);
-        let stops_counting = self.is_in_report(span.start)
-            || self.scripts_with_reports.iter().any(|it| span.contains(it));
-        stops_counting
-            && (skipped_by_failure(self.old, program.tokens).iter())
-                .any(|(offset, _)| !self.is_in_report(*offset))
-    }
-
-    fn possible_checks(&self, programs: &[Program<'a, 't>]) -> Vec<&'a Pipeline<'t>> {
-        let checks = programs.iter().filter(|it| {
-            // The job may need an answer that is kept in a variable.
-            let may_be_ping = it.old.is_ping()
-                && captured(it.old.tokens).is_none()
-                && !may_do_work(std::slice::from_ref(it.old));
-            may_be_ping && effect_of_failure(self.new, it.new.tokens) == Effect::FailsAtOnce
-        });
-        Vec::from_iter(checks.map(|it| it.old))
-    }
-
     /// Returns whether the failure of a program newly keeps a command from running, if a pipe, a loop or another
     /// shell has hidden it so far.
     fn hidden_failure_skips_more(&self, program: &Program<'_, '_>) -> bool {
+        let has_failed = !self.reveals_failure_within(program);
+        self.skips_more(program, has_failed.then_some(Rounds::First), Rounds::First)
+    }
+
+    /// Returns whether a pipe or an inner shell begins to fail with its parts. A dry run does not look into those.
+    fn reveals_failure_within(&self, program: &Program<'_, '_>) -> bool {
         let words =
             |it: &Pipeline<'_>| Vec::from_iter(it.tokens.iter().map(|word| word.text.clone()));
         let gets_pipefail = self.adds_pipefail && program.old.commands.len() > 1;
-        let has_failed = !gets_pipefail && words(program.old) == words(program.new);
-        self.skips_more(program, has_failed.then_some(Rounds::First), Rounds::First)
+        gets_pipefail || words(program.old) != words(program.new)
     }
 
     /// Returns whether the new script leaves out a command of the old one, if a program fails in these rounds of each.

@@ -2,6 +2,7 @@
 
 mod simple_commands;
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow::{self, Break, Continue};
 
 use super::super::trap::Trap;
@@ -63,7 +64,9 @@ pub(super) struct Outcome {
     pub messages: Vec<usize>,
     /// How often `true` was called, with which an author ignores a failure.
     pub calls_of_true: usize,
-    /// Where each command stands that has run, and its program. The job and plain assignments are left out.
+    /// Where the pipelines begin that the play has reached, even a `case` in which it has taken no branch.
+    pub reached: BTreeSet<usize>,
+    /// Where each command stands that has run, and its program. The job and assignments are left out.
     pub commands: Vec<(usize, String)>,
     /// The words of each command that has done work, as far as they are known. The job has none.
     pub work: Vec<Vec<Option<String>>>,
@@ -201,7 +204,9 @@ impl Shell {
     }
 
     fn pipeline(&mut self, pipeline: &Pipeline<'_>) -> Flow {
-        let is_job = pipeline.tokens[0].span.start == self.premises.job_start;
+        let start = pipeline.tokens[0].span.start;
+        self.outcome.reached.insert(start);
+        let is_job = start == self.premises.job_start;
         if is_job {
             self.outcome.calls += 1;
             self.outcome.work.push(Vec::new());

@@ -8,7 +8,7 @@ use super::super::comparison::result_of_comparison;
 use super::super::values::expression_in;
 use super::{Flow, Leave, Shell};
 use crate::crontab::judge::roles::{is_test, sends_message};
-use crate::crontab::read::shell::{ShellToken, TokenKind, substitutions};
+use crate::crontab::read::shell::{ShellToken, TokenKind};
 use crate::crontab::read::steps::{ShellStep, all_steps, shell_call, steps};
 
 impl Shell {
@@ -21,15 +21,10 @@ impl Shell {
 
     fn note_call(&mut self, tokens: &[ShellToken]) {
         let steps = all_steps(tokens);
-        let substitutes_command = |word: &ShellToken| !substitutions(&word.text).is_empty();
-        // `NAME=$(COMMAND)` starts a shell too.
-        let starts_shell = shell_call(tokens).is_some()
-            || (steps.is_empty() && tokens.iter().any(substitutes_command));
-        let program = if starts_shell {
+        let program = match shell_call(tokens) {
             // All shells have one name, because a new entry may choose another.
-            Some("sh".to_owned())
-        } else {
-            steps.first().map(|it| it.program().to_owned())
+            Some(_) => Some("sh".to_owned()),
+            None => steps.first().map(|it| it.program().to_owned()),
         };
         (self.outcome.commands).extend(program.map(|it| (tokens[0].span.start, it)));
         if steps.iter().any(does_work) {
