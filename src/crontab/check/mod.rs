@@ -5,6 +5,7 @@
 //! | `mistakes.rs` | what makes `--check` fail |
 //! | `review.rs` | what it only mentions, unless it has `--strict` |
 //! | `advice.rs` | what it only mentions, even then |
+//! | `status_warning.rs`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
 
@@ -12,4 +13,6 @@ pub(super) mod advice;
 mod calls;
 pub(super) mod flocks;
 pub(super) mod mistakes;
+mod preferences;
 pub(super) mod review;
+mod status_warning;

@@ -1,0 +1,60 @@
+//! Finds a list of preferred hosts that has no effect.
+
+use std::net::IpAddr;
+
+use crate::crontab::note::LineNote;
+use crate::crontab::read::locked::{Locked, runs_job};
+use crate::crontab::read::table::Table;
+use crate::crontab::read::variables::PREFER;
+use crate::schedule::Preference;
+
+pub(super) fn useless_preferences(table: &Table<'_>) -> Vec<LineNote> {
+    let mut notes = Vec::new();
+    let assignments = table.variables.all_values(PREFER);
+    let first_run = table.jobs.iter().find(|job| runs_job(job));
+    for (at, &(line, list)) in assignments.iter().enumerate() {
+        let next_line = assignments.get(at + 1).map_or(usize::MAX, |next| next.0);
+        let start = table.jobs.partition_point(|job| job.line < line);
+        let end = table.jobs.partition_point(|job| job.line < next_line);
+        let below = &table.jobs[start..end];
+        // Any job may be a script that calls dblock. But if the calls are above, they were meant.
+        let has_run_above = first_run.is_some_and(|job| job.line < line);
+        let is_misplaced = below.is_empty() || (has_run_above && !below.iter().any(runs_job));
+        if is_misplaced && !list.is_empty() {
+            let text = format!(
+                "{PREFER} applies only to the jobs below it, and none of them is under the lock; \
+                 move it above the jobs"
+            );
+            notes.push(LineNote::new(line, text));
+        }
+        notes.extend(unmatched_host(PREFER, list).map(|text| LineNote::new(line, text)));
+    }
+    for job in &table.jobs {
+        // In an option, the shell expands what cron leaves as it is in a variable.
+        if let Some(locked) = Locked::of(job)
+            && let Some(list) = locked.value("prefer")
+            && !list.contains(['$', '`'])
+        {
+            notes.extend(unmatched_host("--prefer", list).map(|text| job.note(text)));
+        }
+    }
+    notes
+}
+
+/// Returns what to say about the first name in a list of preferred hosts that no host can have.
+fn unmatched_host(setting: &str, list: &str) -> Option<String> {
+    let is_of_host_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
+    let name = Preference::names(list)
+        .find(|name| name.parse::<IpAddr>().is_ok() || !name.chars().all(is_of_host_name))?;
+    let why = if name.contains(['$', '`']) {
+        "cron does not expand it"
+    } else if name.parse::<IpAddr>().is_ok() {
+        "it is an address"
+    } else {
+        "it is no host name"
+    };
+    Some(format!(
+        "{name} in {setting} matches no host, because {why}; write the names that hostname(1) prints, \
+         with commas between them"
+    ))
+}
