@@ -2,6 +2,7 @@
 
 mod delivery;
 mod epilogue;
+mod full_history;
 mod outage;
 mod outage_mail;
 mod runner;

@@ -84,6 +84,8 @@ pub(crate) struct Answer {
     pub sent: Tick,
     /// The new connection, if the call made one.
     pub connected: Option<Connected>,
+    /// See [`Store::has_found_history_full`].
+    pub is_history_full: bool,
     pub reply: Reply,
 }
 

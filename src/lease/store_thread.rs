@@ -100,6 +100,7 @@ fn work(
         answers.send(Answer {
             sent,
             connected,
+            is_history_full: store.has_found_history_full(),
             reply,
         });
     }
@@ -123,6 +124,7 @@ impl Drop for AnswerSender {
         self.send(Answer {
             sent: clock::now(),
             connected: None,
+            is_history_full: false,
             reply: Reply::Gone,
         });
     }

@@ -163,6 +163,12 @@ pub trait Store: Debug + Send {
         Ok(())
     }
 
+    /// Returns whether a release has left its entry out, because the store had no space for it.
+    #[doc(hidden)]
+    fn has_found_history_full(&mut self) -> bool {
+        false
+    }
+
     /// Returns the latest history entries that match, in the order of their ends.
     fn history(&mut self, _query: &Query) -> Result<Vec<Entry>> {
         Err(StoreError::not_offered("a history"))

@@ -86,6 +86,7 @@ pub(super) enum Amendment {
 /// Ended leases and skipped starts.
 pub(super) trait History {
     fn record(&mut self, entry: &Entry) -> Result<()>;
+    fn has_found_history_full(&mut self) -> bool;
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>>;
     fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage>;
     fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>>;
@@ -226,6 +227,11 @@ impl<B: Backend> Store for B {
 
     fn record(&mut self, entry: &Entry) -> Result<()> {
         if_history(self, |history| history.record(entry))
+    }
+
+    fn has_found_history_full(&mut self) -> bool {
+        self.as_history()
+            .is_some_and(History::has_found_history_full)
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {

@@ -113,6 +113,7 @@ mod commands {
     pub(crate) mod doctor;
     mod every;
     mod force_release;
+    mod full_history;
     mod history;
     mod hooks;
     mod incidents;

@@ -9,6 +9,7 @@ use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
 use super::epilogue::{Hook, HookCall};
+use super::full_history::warn_of_unrecorded_failure;
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
@@ -56,6 +57,7 @@ pub(super) struct Runner<'a> {
     delivery: Delivery,
     /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
+    is_history_full: bool,
 }
 
 impl<'a> Runner<'a> {
@@ -90,6 +92,7 @@ impl<'a> Runner<'a> {
             gone_at: None,
             renewals: 0,
             naming: None,
+            is_history_full: false,
         }
     }
 
@@ -117,6 +120,9 @@ impl<'a> Runner<'a> {
         self.setup.guard.dismiss();
 
         ended.print(&outcome, console);
+        if self.is_history_full && !verdict.succeeded && self.setup.due.is_none() {
+            warn_of_unrecorded_failure(&grant.key, &self.setup.claimant.host, console);
+        }
         let report = |verdict: &Verdict| RunReport {
             outcome: verdict.ending.as_str(),
             status: verdict.exit.status(),
@@ -233,7 +239,7 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    fn on_incoming(&self, incoming: Incoming) -> Option<Event> {
+    fn on_incoming(&mut self, incoming: Incoming) -> Option<Event> {
         match incoming {
             Incoming::Signal(Sig::Child) | Incoming::Readable => None,
             Incoming::Signal(sig) => Some(Event::Signal(sig)),
@@ -243,6 +249,7 @@ impl<'a> Runner<'a> {
                     self.setup.console.info(&format_args!("\"{key}\" released"));
                 }
                 self.setup.console.connected(answer.connected.as_ref());
+                self.is_history_full |= answer.is_history_full;
                 Some(Event::Answer(answer.sent, answer.reply))
             }
             Incoming::Timer => Some(Event::Timer),

@@ -23,6 +23,11 @@ impl Meaning {
     }
 }
 
+/// `ER_DISK_FULL` and `ER_RECORD_FILE_FULL`.
+pub(super) fn means_full_disk(code: u16) -> bool {
+    matches!(code, 1021 | 1114)
+}
+
 /// Returns an error's meaning, and advice. The codes are those of the MySQL and MariaDB error
 /// references.
 pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
@@ -88,7 +93,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         1288 | 1345 | 1471 => schema, // a view in place of the table
         3098 => schema,               // the table does not suit Group Replication
 
-        1021 | 1114 => Unknown.with("free some space on the server's disk"),
+        _ if means_full_disk(code) => Unknown.with("free some space on the server's disk"),
         1047 => Unknown.with("the node is not in sync with its cluster: list all nodes in the URL"),
         1053 => Unknown.with("try again when it is back"),
         // Such as a killed statement (1317, 1927, 1969, 3024), a failed commit (1180), and a

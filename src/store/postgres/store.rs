@@ -25,6 +25,8 @@ use crate::store::{
 /// The SQLSTATE of a lock timeout.
 const LOCKED: &str = "55P03";
 
+const DISK_FULL: &str = "53100";
+
 #[derive(Debug)]
 pub(super) struct PostgresStore {
     client: ReconnectingClient,
@@ -210,7 +212,10 @@ impl PostgresStore {
             }
             // A failing history must neither keep the lock held nor fail the release.
             let was_held = self.end_lease(None, grant, end, &[])?;
-            self.client.exchange_all(entries).ok();
+            let mut second_try = Packet::default();
+            second_try.extend(entries.iter().cloned());
+            let code = self.client.exchange(&second_try).code;
+            self.state.has_found_history_full |= code.as_deref() == Some(DISK_FULL);
             return Ok(was_held);
         }
         Ok(exchange.answer(vacated)?.affected > 0 || exchange.answer(closed)?.affected > 0)

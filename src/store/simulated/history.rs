@@ -16,6 +16,10 @@ impl History for Connection {
         })
     }
 
+    fn has_found_history_full(&mut self) -> bool {
+        false
+    }
+
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
         let tables = &self.reach()?.tables;
         let age = |entry: &Entry| millis(tables.memory.now.day - entry.ended_at.unwrap_or(0));

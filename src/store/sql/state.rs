@@ -12,6 +12,7 @@ pub(crate) struct SqlState {
     pub(crate) retention: Retention,
     /// The history entry of an expired predecessor, until it is recorded.
     pub(crate) predecessor: Option<Entry>,
+    pub(crate) has_found_history_full: bool,
     pub(crate) decision: DecidingRead,
     pub(super) run: RunRecords,
 }

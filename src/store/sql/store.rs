@@ -239,6 +239,10 @@ impl<S: SqlStore> History for S {
         Ok(())
     }
 
+    fn has_found_history_full(&mut self) -> bool {
+        self.state().has_found_history_full
+    }
+
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
         self.client().history(query, Span::ALL)
     }

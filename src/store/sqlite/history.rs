@@ -83,13 +83,14 @@ impl Transaction<'_> {
         self.write(&format!("INSERT OR {conflict} {row}")).map(drop)
     }
 
-    /// Records a release, and deletes a few entries of its key that are too old.
-    /// Neither a full disk nor an unreadable entry may keep the key closed.
-    pub(super) fn record_release(&mut self, entry: &Entry, retention: Retention) -> Result<()> {
+    pub(super) fn has_room_for_entry(&mut self) -> Result<bool> {
         let empty = || empty_pages(&self.file.connection).map_err(|error| fault(self.path, &error));
-        if !self.file.log.has_room(SPARE) && empty()? <= 1 {
-            return Ok(());
-        }
+        Ok(self.file.log.has_room(SPARE) || empty()? > 1)
+    }
+
+    /// Records a release, and deletes a few entries of its key that are too old.
+    /// An unreadable entry must not keep the key closed.
+    pub(super) fn record_release(&mut self, entry: &Entry, retention: Retention) -> Result<()> {
         self.record(entry)?;
         if !self.file.is_indexed {
             return Ok(());

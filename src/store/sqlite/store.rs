@@ -35,6 +35,7 @@ pub(super) struct SqliteStore {
     path: PathBuf,
     limits: Limits,
     retention: Retention,
+    has_found_history_full: bool,
     /// An error of [`Link::prepare`] waits here for the first call.
     open: Option<Result<OpenFile>>,
     /// The row of the last grant, as it was written.
@@ -52,6 +53,7 @@ impl SqliteStore {
             path,
             limits,
             retention: Retention::default(),
+            has_found_history_full: false,
             open: None,
             own: None,
             watch: None,
@@ -199,13 +201,17 @@ impl Locks for SqliteStore {
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let (history, retention) = (self.limits.history, self.retention);
-        self.locked(Released::NotHeld, |tx| {
-            if let Some(entry) = entry.filter(|_| history) {
+        let (released, is_full) = self.locked((Released::NotHeld, false), |tx| {
+            // A full disk must not keep the key closed.
+            let is_full = history && entry.is_some() && !tx.has_room_for_entry()?;
+            if let Some(entry) = entry.filter(|_| history && !is_full) {
                 tx.record_release(entry, retention)?;
             }
             let rule = |rows: &mut _, now| schedule::release(rows, grant, end, entry, now);
-            tx.apply(&grant.key, rule)
-        })
+            Ok((tx.apply(&grant.key, rule)?, is_full))
+        })?;
+        self.has_found_history_full |= is_full;
+        Ok(released)
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
@@ -306,6 +312,10 @@ impl History for SqliteStore {
             return Ok(());
         }
         self.locked((), |tx| tx.record(entry))
+    }
+
+    fn has_found_history_full(&mut self) -> bool {
+        self.has_found_history_full
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {

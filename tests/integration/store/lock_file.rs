@@ -247,6 +247,30 @@ fn timing_a_full_disk_ends_no_job() {
 }
 
 #[test]
+fn a_failure_that_a_full_disk_keeps_out_of_the_history_is_reported() {
+    let store = TestStore::embedded();
+    let script = r#"
+        mount -t tmpfs -o size=8m none "$0" && cd "$0" || exit 99
+        export DBLOCK_URL=sqlite:$0/locks.db
+        dblock run --key k -- sh -c 'cat /dev/zero >log 2>/dev/null; true' || exit
+        # The file has some empty pages left, which long entries use up sooner.
+        long=$(printf %0200d 0)
+        for round in $(seq 1000); do
+            said=$(dblock run --key k --note "$long" -- false "$long" 2>&1)
+            [ -z "$said" ] || break
+        done
+        echo "$said" >&2
+    "#;
+    let mounted = store.file("mounted");
+    fs::create_dir(&mounted).expect("a folder");
+    let run = match in_namespaces(&store, "--mount", script) {
+        Ok(run) => run.arg(&mounted).env("XDG_STATE_HOME", store.file("state")),
+        Err(why) => return skipped(&why),
+    };
+    run.run().code(0).one_line(&["no space for its history"]);
+}
+
+#[test]
 fn missing_boot_id_is_reported() {
     let store = TestStore::embedded();
     let script = "mount -t proc -o subset=pid none /proc && exec dblock \"$0\" \"$@\"";

@@ -5,9 +5,9 @@ use crate::lock::{Entry, Grant};
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::mysql::group::GroupNeed;
 use crate::store::mysql::sql::{BEGIN, COMMIT, SQL};
-use crate::store::mysql::{history, queue};
+use crate::store::mysql::{codes, history, queue};
 use crate::store::sql::{
-    self, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlStore, Tables,
+    self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlStore, Tables,
 };
 use crate::store::{End, Released, StoreError};
 
@@ -48,7 +48,7 @@ impl MysqlStore {
             let Err(error) = exchange.answer(release.commit.unwrap_or(release.ending)) else {
                 break (release, exchange);
             };
-            if !self.recover(&release, exchange.stopped, &error) {
+            if !self.recover(&release, &exchange, &error) {
                 return Err(error);
             }
         };
@@ -136,17 +136,19 @@ impl MysqlStore {
 
     /// Cleans up after a release that has failed, and returns whether to retry at once. A history
     /// that fails is left out, because it must not keep the lock held.
-    fn recover(&mut self, release: &Release, stopped: Option<Handle>, error: &StoreError) -> bool {
+    fn recover(&mut self, release: &Release, exchange: &Exchange, error: &StoreError) -> bool {
         if release.commit.is_some() {
             // Do not leave a transaction open.
             self.client.disconnect();
         }
-        let history_failed = stopped.is_some_and(|at| release.insertions.contains(&at));
+        let history_failed = (exchange.stopped).is_some_and(|at| release.insertions.contains(&at));
         // A history that is only busy gets its usual time in the next attempt.
         if !history_failed || (release.has_records && error.is_retryable()) {
             return false;
         }
         if !matches!(error, StoreError::Denied(_) | StoreError::Schema(_)) {
+            let code = exchange.code.as_deref().and_then(|it| it.parse().ok());
+            self.state.has_found_history_full |= code.is_some_and(codes::means_full_disk);
             self.history = HistoryMode::SkipOnce;
             return false;
         }

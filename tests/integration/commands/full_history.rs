@@ -1,0 +1,40 @@
+//! A server whose locks still work, although its disk has no space for the history.
+
+use crate::support::postgres::Postgres;
+use crate::support::store::TestStore;
+
+#[track_caller]
+fn assert_only_a_lost_failure_is_reported(store: &TestStore) {
+    let run = |key| store.run(key).env("XDG_STATE_HOME", store.file("state"));
+    run("k").job("true").run().code(0).quiet();
+    let failed = run("k").job("exit 5").run().code(5);
+    failed.one_line(&["\"k\" has failed", "no space for its history", "once a day"]);
+    store.assert_free("k");
+    run("k").job("exit 5").run().code(5).quiet();
+    // Its schedule records the failure.
+    let scheduled = run("daily").args(["--every", "1d"]);
+    scheduled.job("exit 5").run().code(5).quiet();
+}
+
+#[test]
+fn a_failure_that_the_history_cannot_take_is_reported_on_mariadb() {
+    let store = TestStore::on_one_server();
+    let database = store.database();
+    let name = database.name();
+    database.server().execute(&format!(
+        "CREATE TRIGGER {name}.refuse BEFORE INSERT ON {name}.dblock_history FOR EACH ROW \
+         SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO=1114"
+    ));
+    assert_only_a_lost_failure_is_reported(&store);
+}
+
+#[test]
+fn a_failure_that_the_history_cannot_take_is_reported_on_postgres() {
+    let server = Postgres::start();
+    let store = TestStore::on_postgres(&server);
+    store.query(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'",
+    );
+    store.query("CREATE TRIGGER refuse BEFORE INSERT ON dblock_history EXECUTE FUNCTION refuse()");
+    assert_only_a_lost_failure_is_reported(&store);
+}
