@@ -1,5 +1,6 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
-//! that nobody gets, a preference, a time zone or an option without effect, or a slip in dblock's arguments.
+//! that nobody gets, a preference, a time zone or an option without effect, a request that chooses the
+//! host, a variable that cron refuses, or a slip in dblock's arguments.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
@@ -9,12 +10,15 @@ use super::preferences::useless_preferences;
 use super::status_warning::describe;
 use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
+use crate::crontab::judge::host_check::has_request_as_check;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::directives::named_keys;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::scheduled::scheduled;
-use crate::crontab::read::table::Table;
+use crate::crontab::read::shell;
+use crate::crontab::read::steps::{shell_call, steps};
+use crate::crontab::read::table::{Table, refused_variables};
 use crate::crontab::write::exit_status::wrong_status;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +43,9 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let named = named_keys(table);
     let on_calls = |job| advice_on_calls(job, &named, host);
     let notes = unheard_alerts(table)
-        .chain(useless_preferences(table))
+        .chain(requests_as_checks(table))
+        .chain(refused_variables(table))
+        .chain(useless_preferences(table, host))
         .chain(ignored_zones(table))
         .chain(options_without_every(table))
         .chain(table.jobs.iter().flat_map(on_calls));
@@ -64,10 +70,30 @@ fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
             Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above it"),
             Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
             Discarded::MailOnlyOnFailure => ("with -n cron does not mail them", "remove the -n"),
+            Discarded::Chronic => (
+                "chronic and cronic show output only after a failure",
+                "start dblock directly",
+            ),
         };
         Some(job.note(format!(
             "these alerts reach nobody, because {why}; {remedy}, or send them with --command"
         )))
+    })
+}
+
+fn requests_as_checks<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    // Any comment shows that a person has looked at the job.
+    let jobs = table.jobs.iter().filter(|job| job.directive.is_none());
+    jobs.filter_map(|job| {
+        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some())?;
+        let script = shell::tokens(&shell_call(locked.command)?.script.text)?;
+        has_request_as_check(&steps(&script)).then(|| {
+            job.note(
+                "a request decides whether the job runs; if the answer differs between hosts, one that \
+                 skips the job can use up the run, so in that case write the entry without dblock, \
+                 and put '# dblock: skip' above it",
+            )
+        })
     })
 }
 

@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
+use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::locked::{Locked, runs_job};
 use crate::crontab::read::table::Table;
 use crate::crontab::read::variables::PREFER;
-use crate::schedule::Preference;
+use crate::schedule::{Preference, is_name_of};
 
-pub(super) fn useless_preferences(table: &Table<'_>) -> Vec<LineNote> {
+pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut notes = Vec::new();
     let assignments = table.variables.all_values(PREFER);
     let first_run = table.jobs.iter().find(|job| runs_job(job));
@@ -27,28 +28,35 @@ pub(super) fn useless_preferences(table: &Table<'_>) -> Vec<LineNote> {
             );
             notes.push(LineNote::new(line, text));
         }
-        notes.extend(unmatched_host(PREFER, list).map(|text| LineNote::new(line, text)));
+        notes.extend(unmatched_host(PREFER, list, host).map(|text| LineNote::new(line, text)));
     }
     for job in &table.jobs {
-        // In an option, the shell expands what cron leaves as it is in a variable.
-        if let Some(locked) = Locked::of(job)
-            && let Some(list) = locked.value("prefer")
-            && !list.contains(['$', '`'])
-        {
-            notes.extend(unmatched_host("--prefer", list).map(|text| job.note(text)));
+        let Some(locked) = Locked::of(job) else {
+            continue;
+        };
+        let assigned = (locked.before.iter())
+            .find_map(|word| word.text.strip_prefix(PREFER)?.strip_prefix('='));
+        for (setting, list) in [("--prefer", locked.value("prefer")), (PREFER, assigned)] {
+            // In a command, the shell expands what cron leaves as it is in a variable.
+            if let Some(list) = list.filter(|it| !it.contains(['$', '`'])) {
+                notes.extend(unmatched_host(setting, list, host).map(|text| job.note(text)));
+            }
         }
     }
     notes
 }
 
 /// Returns what to say about the first name in a list of preferred hosts that no host can have.
-fn unmatched_host(setting: &str, list: &str) -> Option<String> {
+fn unmatched_host(setting: &str, list: &str, host: &dyn CronHost) -> Option<String> {
+    let is_address = |name: &str| {
+        name.parse::<IpAddr>().is_ok() || (name == "localhost" && !is_name_of(name, host.name()))
+    };
     let is_of_host_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
     let name = Preference::names(list)
-        .find(|name| name.parse::<IpAddr>().is_ok() || !name.chars().all(is_of_host_name))?;
+        .find(|name| is_address(name) || !name.chars().all(is_of_host_name))?;
     let why = if name.contains(['$', '`']) {
         "cron does not expand it"
-    } else if name.parse::<IpAddr>().is_ok() {
+    } else if is_address(name) {
         "it is an address"
     } else {
         "it is no host name"

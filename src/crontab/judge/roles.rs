@@ -171,7 +171,7 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> R
 
 pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
     const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
-    step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step, "is")
+    step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step.program(), "is")
 }
 
 /// Unlike [`is_test`], this counts any program that is named after the role of a host. That is enough to leave an
@@ -181,11 +181,15 @@ pub(super) fn may_be_test(step: &ShellStep) -> bool {
 }
 
 fn is_named_after_role(step: &ShellStep) -> bool {
-    has_word_in_name(step, "leader master primary")
+    names_role(step.program())
 }
 
-fn has_word_in_name(step: &ShellStep, words: &str) -> bool {
-    (step.program().split(['-', '_', '.'])).any(|word| is_among(words, word))
+pub(super) fn names_role(name: &str) -> bool {
+    has_word_in_name(name, "leader master primary")
+}
+
+fn has_word_in_name(name: &str, words: &str) -> bool {
+    (name.split(['-', '_', '.'])).any(|word| is_among(words, word))
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.

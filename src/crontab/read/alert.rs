@@ -3,6 +3,8 @@
 use super::arguments::position_of_dblock;
 use super::job_line::JobLine;
 use super::shell::ShellToken;
+use super::steps::is_among;
+use crate::cli::CrontabFormat as Format;
 
 /// Why nobody gets what an entry prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,6 +14,8 @@ pub(in crate::crontab) enum Discarded {
     DevNull,
     /// cronie's `-n`. `alert` exits with 0 when it has printed its message.
     MailOnlyOnFailure,
+    /// chronic(1) and cronic have the same effect.
+    Chronic,
 }
 
 /// Returns whether an entry starts `dblock alert`, if only within a script.
@@ -21,9 +25,18 @@ pub(in crate::crontab) fn mentions_alert(job: &JobLine<'_>) -> bool {
 
 /// Returns why cron's mail reaches nobody, if so. That also holds for an entry that is added directly below this one.
 pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<&'static str> {
+    // Debian's cron and cronie log "UNSAFE" for any other character, and send nothing. Only cronie expands a variable.
+    let is_safe = |letter: char| letter.is_ascii_alphanumeric() || "@!:%-.,_+=/".contains(letter);
     match job.variables.get("MAILTO")?.trim() {
         "" => Some("MAILTO is empty"),
         "/dev/null" => Some("MAILTO is /dev/null"),
+        _ if job.format == Format::Busybox => None,
+        list if list.contains('$') => {
+            Some("MAILTO has a variable, which Debian's cron does not expand")
+        }
+        list if !list.chars().all(is_safe) => Some(
+            "MAILTO has a space or another character that cron refuses (only a comma may stand between addresses)",
+        ),
         _ => None,
     }
 }
@@ -38,6 +51,11 @@ pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarde
     };
     if rest.iter().any(may_deliver) {
         return None;
+    }
+    let before = &job.tokens[..job.tokens.len() - rest.len()];
+    let mut own_command = before.iter().rev().take_while(|it| !it.is_control());
+    if own_command.any(|word| is_among("chronic cronic", word.file_name())) {
+        return Some(Discarded::Chronic);
     }
     if let Some(pair) = rest.windows(2).rfind(|pair| pair[0].redirects_output()) {
         return (pair[1].text == "/dev/null").then_some(Discarded::DevNull);

@@ -192,6 +192,40 @@ fn errors(lines: &[&str]) -> Vec<LineNote> {
     errors
 }
 
+/// Returns a note on each variable for which cron ignores the whole crontab. Earlier versions have accepted these
+/// lines, so they are not among the table's errors.
+pub(in crate::crontab) fn refused_variables(table: &Table<'_>) -> Vec<LineNote> {
+    let mut notes = Vec::new();
+    for (line, whole) in (1..).zip(&table.lines) {
+        let content = content(whole);
+        if !content.starts_with('#')
+            && variable(content).is_some()
+            && let Some((_, value)) = content.split_once('=')
+            && let Some(remedy) = remedy_for_value(value.trim_matches(BLANKS), table.format)
+        {
+            let text = format!(
+                "Debian's cron cannot read this variable, and refuses the whole crontab; {remedy}"
+            );
+            notes.push(LineNote::new(line, text));
+        }
+    }
+    notes
+}
+
+fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
+    match value.chars().next() {
+        _ if format == Format::Busybox => None,
+        // Some crons accept that. In a user's crontab it cannot go unnoticed, because crontab(1) refuses it.
+        None if format == Format::System => Some("write \"\" for an empty value"),
+        Some(quote @ ('"' | '\'')) if !matches!(value[1..].split_once(quote), Some((_, ""))) => {
+            Some(
+                "put the whole value into one pair of quotes, and any comment on a line of its own",
+            )
+        }
+        _ => None,
+    }
+}
+
 /// Reads `NAME = value`, either of which may be in quotes.
 fn variable(line: &str) -> Option<(&str, &str)> {
     fn bare(text: &str) -> &str {

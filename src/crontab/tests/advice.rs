@@ -44,6 +44,13 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         */5 * * * * dblock alert >/dev/null 2>&1                   => goes to /dev/null
         MAILTO=" "\n*/5 * * * * dblock alert                       => MAILTO is empty
         MAILTO=/dev/null\n*/5 * * * * dblock alert                 => MAILTO is /dev/null
+        MAILTO="a@b.test, c@b.test"\n*/5 * * * * dblock alert      => only a comma
+        MAILTO=a@b.test # team\n*/5 * * * * dblock alert           => only a comma
+        MAILTO=a;b\n*/5 * * * * dblock alert                       => only a comma
+        MAILTO=$ADMIN\n*/5 * * * * dblock alert                    => does not expand
+        MAILTO=a+x@b.test,c_d@b-e.test\n*/5 * * * * dblock alert   =>
+        */5 * * * * chronic dblock alert                           => start dblock directly
+        */5 * * * * chronic dblock alert --command page            =>
         */5 * * * * -n dblock alert                                => remove the -n
         MAILTO=""\n*/5 * * * * dblock alert --command page         =>
         MAILTO=""\n*/5 * * * * dblock alert | logger               =>
@@ -51,6 +58,9 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         MAILTO=""\nMAILTO=ops\n*/5 * * * * dblock alert 2>/dev/null =>
         DBLOCK_PREFER=192.0.2.1\n0 2 * * * RUN x                   => it is an address
         DBLOCK_PREFER=web-1,2001:db8::1\n0 2 * * * RUN x           => it is an address
+        DBLOCK_PREFER=localhost\n0 2 * * * RUN x                   => it is an address
+        0 2 * * * DBLOCK_PREFER=192.0.2.1 RUN x                    => it is an address
+        0 2 * * * DBLOCK_PREFER=$FIRST RUN x                       =>
         DBLOCK_PREFER=a;b\n0 2 * * * RUN x                         => it is no host name
         DBLOCK_PREFER=$(hostname)\n0 2 * * * RUN x                 => cron does not expand it
         0 2 * * * dblock run -k k --every 1d --prefer 'web-*' x    => web-* in --prefer
@@ -64,6 +74,26 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
     for (text, words) in cases(table) {
         let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
+    }
+}
+
+#[test]
+fn a_variable_that_cron_cannot_read_is_pointed_out_and_is_no_mistake() {
+    let table = r#"
+        MAILTO="" # no mail => one pair of quotes
+        HOSTS="a","b"       => one pair of quotes
+        A='b                => one pair of quotes
+        MAILTO=             => for an empty value
+        MAILTO = ""         =>
+        A="it's"            =>
+        A=b "c" d           =>
+        # A="b" c           =>"#;
+    for (text, words) in cases(table) {
+        let table = Table::read(&text, Some(Format::System), &FakeHost).expect(&text);
+        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
     }
 }
 

@@ -74,8 +74,8 @@ const REPLACEMENTS: &str = r#"
     JOB && curl u && echo done         => --on-success 'curl u && echo done' -- JOB
     curl u/start && JOB && curl u      => --on-success 'curl u' -- /bin/sh -c 'curl u/start && JOB'
     { curl u/start || true; } && JOB && curl u => --on-success 'curl u' -- /bin/sh -c '{ curl u/start || true; } && JOB'
-    curl -f https://a/primary && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'curl -f https://a/primary && JOB'
-    curl -f https://b/primary && JOB && curl $PING => --on-success 'curl $PING' -- /bin/sh -c 'curl -f https://b/primary && JOB'
+    curl -f https://a/ready && JOB && curl https://a => --on-success 'curl https://a' -- /bin/sh -c 'curl -f https://a/ready && JOB'
+    curl -f https://b/ready && JOB && curl $PING => --on-success 'curl $PING' -- /bin/sh -c 'curl -f https://b/ready && JOB'
     curl -f $(cat /b) && JOB && curl $(cat /a) => --on-success 'curl $(cat /a)' -- /bin/sh -c 'curl -f $(cat /b) && JOB'
     curl u/start && JOB; curl u/$?     => -- /bin/sh -c 'curl u/start && JOB; s=$?; curl u/$s; exit $s'
     m=$(JOB 2>&1); curl -d "$m" u/$?   => -- /bin/sh -c 'm=$(JOB 2>&1); s=$?; curl -d "$m" u/$s; exit $s'
@@ -207,7 +207,8 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             )
             .replace(
                 "DECIDES",
-                "is to skip the job (if that is only a ping, write it as { REQUEST || true; })",
+                "is to skip the job (if that is only a ping, write it as { REQUEST || true; }; if \
+                 its answer differs between hosts, run the entry without dblock)",
             )
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
