@@ -4,6 +4,7 @@ use super::changes::shown_line;
 use crate::crontab::check::review::{Review, doubtful_conversions};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::{Doubt, doubts};
+use crate::crontab::judge::host_check::{REQUEST_AS_CHECK, has_request_as_check};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::directives::named_key;
@@ -214,6 +215,11 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
                 in_background: doubts.contains(&Doubt::Dispatcher),
             });
         }
+    } else if has_request_as_check(&job.tokens) {
+        proposal.reasons = vec![
+            format!("but {REQUEST_AS_CHECK}"),
+            "if the request already picks one host, leave the entry to every host".to_owned(),
+        ];
     }
     if let Some(former) = former {
         proposal.reasons.insert(0, remedies::of_new_key(&former));

@@ -10,14 +10,12 @@ use super::preferences::useless_preferences;
 use super::status_warning::describe;
 use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::host_check::has_request_as_check;
+use crate::crontab::judge::host_check::{REQUEST_AS_CHECK, has_request_as_check};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::directives::named_keys;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::scheduled::scheduled;
-use crate::crontab::read::shell;
-use crate::crontab::read::steps::{shell_call, steps};
 use crate::crontab::read::table::{Table, refused_variables};
 use crate::crontab::write::exit_status::wrong_status;
 
@@ -68,6 +66,10 @@ fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
     table.jobs.iter().filter_map(|job| {
         let (why, remedy) = match discarded_alerts(job)? {
             Discarded::Mailto(why) => (why, "put MAILTO=ADDRESS above it"),
+            Discarded::VariableInMailto => (
+                "cron does not expand the variable in MAILTO, unless it is a recent cronie",
+                "write the address there",
+            ),
             Discarded::DevNull => ("its output goes to /dev/null", "let cron mail the output"),
             Discarded::MailOnlyOnFailure => ("with -n cron does not mail them", "remove the -n"),
             Discarded::Chronic => (
@@ -86,13 +88,11 @@ fn requests_as_checks<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote
     let jobs = table.jobs.iter().filter(|job| job.directive.is_none());
     jobs.filter_map(|job| {
         let locked = Locked::of(job).filter(|locked| locked.option("every").is_some())?;
-        let script = shell::tokens(&shell_call(locked.command)?.script.text)?;
-        has_request_as_check(&steps(&script)).then(|| {
-            job.note(
-                "a request decides whether the job runs; if the answer differs between hosts, one that \
-                 skips the job can use up the run, so in that case write the entry without dblock, \
-                 and put '# dblock: skip' above it",
-            )
+        has_request_as_check(locked.command).then(|| {
+            job.note(format!(
+                "{REQUEST_AS_CHECK}; if the request already picks one host, write the entry without \
+                 dblock, put '# dblock: skip' above it, and retire its key if it has been in use"
+            ))
         })
     })
 }

@@ -174,7 +174,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
         let requests = wrong.assumptions.possible_checks.join(" or ");
         conditions.push(format!(
             "a failure of {requests} is to skip the job (if that is only a ping, write it as \
-             {IGNORED_REQUEST}; if its answer differs between hosts, run the entry without dblock)"
+             {IGNORED_REQUEST}; if it already picks one host, run the entry without dblock)"
         ));
     }
     let mut text = format!("if {}, ", conditions.join(", and "));

@@ -13,6 +13,8 @@ pub(in crate::crontab) const FILTERS: [&str; 6] =
 /// The programs that only pass a message on.
 const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
 
+pub(super) const ROLES_OF_HOST: &str = "leader master primary";
+
 /// How likely a command is to be the job itself, from the least likely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::crontab) enum Role {
@@ -171,7 +173,7 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep, writes_file: bool) -> R
 
 pub(in crate::crontab) fn is_test(step: &ShellStep) -> bool {
     const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
-    step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step.program(), "is")
+    step.is_condition || step.is_one_of(TESTS) || has_word_in_name(step, "is")
 }
 
 /// Unlike [`is_test`], this counts any program that is named after the role of a host. That is enough to leave an
@@ -181,15 +183,11 @@ pub(super) fn may_be_test(step: &ShellStep) -> bool {
 }
 
 fn is_named_after_role(step: &ShellStep) -> bool {
-    names_role(step.program())
+    has_word_in_name(step, ROLES_OF_HOST)
 }
 
-pub(super) fn names_role(name: &str) -> bool {
-    has_word_in_name(name, "leader master primary")
-}
-
-fn has_word_in_name(name: &str, words: &str) -> bool {
-    (name.split(['-', '_', '.'])).any(|word| is_among(words, word))
+fn has_word_in_name(step: &ShellStep, words: &str) -> bool {
+    (step.program().split(['-', '_', '.'])).any(|word| is_among(words, word))
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.

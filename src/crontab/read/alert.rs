@@ -11,6 +11,8 @@ use crate::cli::CrontabFormat as Format;
 pub(in crate::crontab) enum Discarded {
     /// With the result of [`mailto_without_recipient`].
     Mailto(&'static str),
+    /// cronie expands it, so this one is not certain.
+    VariableInMailto,
     DevNull,
     /// cronie's `-n`. `alert` exits with 0 when it has printed its message.
     MailOnlyOnFailure,
@@ -25,15 +27,12 @@ pub(in crate::crontab) fn mentions_alert(job: &JobLine<'_>) -> bool {
 
 /// Returns why cron's mail reaches nobody, if so. That also holds for an entry that is added directly below this one.
 pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<&'static str> {
-    // Debian's cron and cronie log "UNSAFE" for any other character, and send nothing. Only cronie expands a variable.
+    // Debian's cron and cronie log "UNSAFE" for any other character, and send nothing.
     let is_safe = |letter: char| letter.is_ascii_alphanumeric() || "@!:%-.,_+=/".contains(letter);
     match job.variables.get("MAILTO")?.trim() {
         "" => Some("MAILTO is empty"),
         "/dev/null" => Some("MAILTO is /dev/null"),
-        _ if job.format == Format::Busybox => None,
-        list if list.contains('$') => {
-            Some("MAILTO has a variable, which Debian's cron does not expand")
-        }
+        list if job.format == Format::Busybox || list.contains('$') => None,
         list if !list.chars().all(is_safe) => Some(
             "MAILTO has a space or another character that cron refuses (only a comma may stand between addresses)",
         ),
@@ -41,7 +40,7 @@ pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<
     }
 }
 
-/// Returns why nobody gets the messages of an entry with `dblock alert`, if that is certain.
+/// Returns why nobody gets the messages of an entry with `dblock alert`, if the crontab shows that.
 pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarded> {
     let rest = after_alert(job)?;
     let is_command_option = |word: &ShellToken| word.text.split('=').next() == Some("--command");
@@ -62,6 +61,13 @@ pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarde
     }
     if let Some(why) = mailto_without_recipient(job) {
         return Some(Discarded::Mailto(why));
+    }
+    if job
+        .variables
+        .get("MAILTO")
+        .is_some_and(|list| list.contains('$'))
+    {
+        return Some(Discarded::VariableInMailto);
     }
     (job.head.split_whitespace().next_back() == Some("-n")).then_some(Discarded::MailOnlyOnFailure)
 }

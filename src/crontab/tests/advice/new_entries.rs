@@ -208,7 +208,7 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             .replace(
                 "DECIDES",
                 "is to skip the job (if that is only a ping, write it as { REQUEST || true; }; if \
-                 its answer differs between hosts, run the entry without dblock)",
+                 it already picks one host, run the entry without dblock)",
             )
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
@@ -229,6 +229,9 @@ fn no_entry_fails_on_a_day_when_its_test_finds_nothing_to_do() {
         { test -f a && JOB; } &                => move the command into a script
         ([ $(date +\%d) = 01 ] && JOB) | ts    => move the command into a script
         [ $(date +\%d) = 01 ] && JOB | ts      => write instead
+        [ -f a ] && JOB &>/dev/null            => move the command into a script
+        ! pgrep a && JOB &                     => move the command into a script
+        [ $(date +\%d) = 01 ] && JOB &>log     => write instead
         [ -f a ] || JOB &                      => write instead
         JOB && test -s out &                   => write instead";
     assert_remarks(table);

@@ -143,11 +143,15 @@ fn a_request_that_may_ask_for_the_role_of_the_host_is_pointed_out_and_is_no_mist
         wget -qO- u/is_master/ || exit; JOB              => use up the run
         curl -f u || exit 0; JOB                         => use up the run
         curl -f u || { echo standby; exit 0; }; JOB      => use up the run
+        set -e; curl -f u/primary; JOB                   => use up the run
+        curl -f u/isLeader | jq -e . && JOB              => use up the run
+        curl -f u || { date | logger; exit 0; }; JOB     => use up the run
         curl -f u/replica && exit 0; JOB                 => use up the run
         bash -o pipefail -c 'curl -f u/primary && JOB | ts' => use up the run
         curl u/master-backup/start && JOB                =>
-        curl -f https://primary.example && JOB           =>
-        curl u/primary; JOB                              =>
+        curl -f https://primary && JOB                   =>
+        curl -f u/sync-master-data && curl u             =>
+        curl u/start || exit 1; cd /srv || exit 0; JOB   =>
         curl u/primary || true; JOB                      =>
         JOB && { curl u/primary || true; }               =>";
     for (command, words) in cases(table) {
@@ -171,6 +175,8 @@ fn there_is_no_new_entry_that_ignores_a_request_on_which_a_later_command_depends
         flock /l -c '/opt/pre && curl -f u' && JOB => has to stay where it is
         JOB && curl u || { logger no; exit 1; }; /opt/b | logger => move the command into a script
         JOB && curl u && echo done             => write instead
+        cd /srv && JOB && curl u && echo done  => write instead
+        curl -f u/primary && curl -f u/run     => has to stay where it is
         sh -c 'JOB; date' && /opt/b            => write instead";
     assert_remarks(table);
 }

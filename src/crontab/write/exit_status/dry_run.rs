@@ -144,6 +144,15 @@ pub(super) fn failure_chooses_other_work(script: &[AndOr<'_>], job: &[ShellToken
     })
 }
 
+/// Returns whether one answer of the pipeline at the beginning of `test` skips work, and fails the script.
+pub(super) fn fails_without_work(script: &[AndOr<'_>], test: &[ShellToken]) -> bool {
+    let fails_with_less = |run: &Outcome, other: &Outcome| {
+        run.status != 0 && other.status == 0 && run.work.len() < other.work.len()
+    };
+    let mut runs = (bad_runs(script, test, 0).into_iter()).zip(bad_runs(script, test, usize::MAX));
+    runs.any(|(yes, no)| fails_with_less(&yes, &no) || fails_with_less(&no, &yes))
+}
+
 /// Returns whether a trap for EXIT hides the failure of the pipeline at the beginning of `job`.
 pub(super) fn is_lost_in_trap(script: &[AndOr<'_>], job: &[ShellToken]) -> bool {
     (bad_runs(script, job, usize::MAX).iter()).any(|run| run.has_lost_failure_in_trap)

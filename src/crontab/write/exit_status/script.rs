@@ -53,6 +53,7 @@ pub(super) struct Script<'s, 'a> {
     /// Whether `set -e` is on anywhere in it.
     has_errexit: bool,
     needs_pipefail: bool,
+    rewrites_redirections: bool,
     /// Where the commands stand whose failures stop counting.
     reports: Vec<Range<usize>>,
     /// Where the inner scripts begin in which the failure of a program stops counting.
@@ -82,6 +83,7 @@ impl<'s, 'a> Script<'s, 'a> {
             has_pipefail: false,
             has_errexit: false,
             needs_pipefail: false,
+            rewrites_redirections: false,
             reports: Vec::new(),
             scripts_with_reports: Vec::new(),
         }

@@ -31,6 +31,8 @@ pub(super) struct Rewrite<'a, 't> {
     pub scripts_with_reports: Vec<usize>,
     pub had_pipefail: bool,
     pub adds_pipefail: bool,
+    /// Whether the old script has a `&>`, with which dash has put all before it into the background.
+    pub rewrites_redirections: bool,
 }
 
 pub(super) struct Caveats<'a, 't> {

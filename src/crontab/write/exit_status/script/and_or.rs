@@ -8,6 +8,7 @@ use super::super::names::{first_program, name_of_last_status, name_of_work};
 use super::super::unclear::{logs_ping, may_do_work, may_handle_check, single_out_status};
 use super::super::variables::{assigned_name, uses_variable};
 use super::{Position, Script};
+use crate::crontab::judge::host_check::asks_for_role;
 use crate::crontab::judge::roles::{Parts, role_of_step};
 use crate::crontab::read::shell;
 use crate::crontab::read::steps::{ShellStep, all_steps};
@@ -24,7 +25,7 @@ impl Script<'_, '_> {
         for more in parts.handlers.iter().filter(|it| !it.runs_on_failure) {
             self.without_entry(|script| script.pipeline(more, Position::Within));
         }
-        self.pings(&parts, job, before, position);
+        self.pings(and_or, job, before, position);
     }
 
     pub(super) fn work(&mut self, parts: &Parts<'_, '_>, position: Position) {
@@ -39,13 +40,8 @@ impl Script<'_, '_> {
     }
 
     /// Moves the pings of `JOB && curl URL` into a hook, or else ignores their status.
-    fn pings(
-        &mut self,
-        parts: &Parts<'_, '_>,
-        job: String,
-        before: &[AndOr<'_>],
-        position: Position,
-    ) {
+    fn pings(&mut self, and_or: &AndOr<'_>, job: String, before: &[AndOr<'_>], position: Position) {
+        let parts = &and_or.parts();
         let (Some(work), Some(first), Some(last)) =
             (parts.work.last(), parts.pings.first(), parts.pings.last())
         else {
@@ -54,16 +50,17 @@ impl Script<'_, '_> {
         let by = first_program(first.tokens);
         let cause = Cause::Ping { job, by };
         self.found(cause.clone());
-        for ping in parts.pings {
-            self.stop_counting(ping.tokens);
-        }
+        let span = span_of(first.tokens).start..span_of(last.tokens).end;
+        let mut tokens = and_or.tokens.to_vec();
+        tokens.retain(|it| span.contains(&it.span.start));
+        self.stop_counting(&tokens);
         // In `curl URL/start && curl URL/run && curl URL/done`, the job is in the middle.
         let may_be_start =
             work.is_ping() && parts.pings.iter().filter(|it| it.is_ping()).count() > 1;
-        if may_be_start || may_do_work(parts.pings) {
+        let follows_check = work.is_ping() && all_steps(work.tokens).iter().any(asks_for_role);
+        if may_be_start || follows_check || may_do_work(parts.pings) {
             self.leave_to_user(cause);
         }
-        let span = span_of(first.tokens).start..span_of(last.tokens).end;
         if position == Position::EndOfJob
             && self.context.may_add_hook
             && hook::can_replace_pings(parts, before, &self.shell)

@@ -234,6 +234,7 @@ impl<'s, 'a> Script<'s, 'a> {
             scripts_with_reports: self.scripts_with_reports.clone(),
             had_pipefail: self.has_pipefail,
             adds_pipefail: self.needs_pipefail,
+            rewrites_redirections: self.rewrites_redirections,
         };
         match rewrite.verify() {
             Ok(caveats) => self.assume(&caveats),
@@ -271,6 +272,7 @@ impl<'s, 'a> Script<'s, 'a> {
                 {
                     self.edits.replace(operator.span.clone(), portable);
                     self.edits.insert(file.span.end, " 2>&1");
+                    self.rewrites_redirections = true;
                     let job = first_program(command);
                     self.found(Cause::RedirectionOfBash { job });
                 }

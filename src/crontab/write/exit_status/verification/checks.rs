@@ -1,13 +1,13 @@
 //! Makes sure that a rewritten script leaves its checks alone: the commands that decide whether other work runs.
 
 use super::super::dry_run::{
-    Effect, effect_of_failure, failure_chooses_other_work, failure_fails_script, skipped_by_failure,
+    Effect, effect_of_failure, fails_without_work, failure_chooses_other_work, skipped_by_failure,
 };
 use super::super::main_program::{innermost_pipelines, is_before_pipe};
 use super::super::unclear::may_do_work;
 use super::{PROGRAMS_MAX, Program, Rewrite};
 use crate::crontab::read::steps::captured;
-use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
+use crate::crontab::read::syntax::{AndOr, CommandKind, Pipeline, span_of};
 
 impl<'a, 't> Rewrite<'a, 't> {
     pub(super) fn may_change_check(&self, programs: &[Program<'_, '_>]) -> bool {
@@ -15,11 +15,8 @@ impl<'a, 't> Rewrite<'a, 't> {
         if old.len() > PROGRAMS_MAX {
             return true;
         }
-        let others = Vec::from_iter(
-            old.into_iter()
-                .zip(new)
-                .map(|(old, new)| Program { old, new }),
-        );
+        let pairs = old.into_iter().zip(new);
+        let others = Vec::from_iter(pairs.map(|(old, new)| Program { old, new }));
         programs.iter().any(|it| self.disables_check(it.old))
             || programs
                 .iter()
@@ -55,13 +52,13 @@ impl<'a, 't> Rewrite<'a, 't> {
 
     /// Returns whether a day without work would begin to count as a failure, as in `[ -f FILE ] && JOB &`.
     fn turns_test_into_failure(&self, test: &Program<'_, '_>) -> bool {
-        let [command] = &test.old.commands[..] else {
-            return false;
-        };
-        let is_hidden_by_pipe =
-            self.adds_pipefail && is_before_pipe(command, &innermost_pipelines(self.old));
-        effect_of_failure(self.new, test.new.tokens) == Effect::FailsAtOnce
-            && (is_hidden_by_pipe || !failure_fails_script(self.old, test.old.tokens))
+        let command = &test.old.commands[test.old.commands.len() - 1];
+        // A dry run plays a script as bash would with `pipefail`.
+        let was_hidden = self.rewrites_redirections
+            || (self.adds_pipefail && is_before_pipe(command, &innermost_pipelines(self.old)));
+        acts_as_test(test.old)
+            && fails_without_work(self.new, test.new.tokens)
+            && (was_hidden || !fails_without_work(self.old, test.old.tokens))
     }
 
     /// Returns the requests that look like pings, but whose failures skip work. Nothing tells
@@ -81,6 +78,12 @@ impl<'a, 't> Rewrite<'a, 't> {
 /// No change adds or removes one of these, so those of the old and the new script form pairs.
 fn tests_and_pipes<'a, 't>(script: &'a [AndOr<'t>]) -> Vec<&'a Pipeline<'t>> {
     let mut pipelines = innermost_pipelines(script);
-    pipelines.retain(|it| it.has_test() || it.commands.len() > 1);
+    pipelines.retain(|it| acts_as_test(it) || it.commands.len() > 1);
     pipelines
+}
+
+/// In `if …; then JOB; fi | logger`, the test is only a part of the pipe's first command.
+fn acts_as_test(pipeline: &Pipeline<'_>) -> bool {
+    let has_group = (pipeline.commands.iter()).any(|it| !matches!(it.kind, CommandKind::Simple));
+    pipeline.is_negated || (pipeline.has_test() && !has_group)
 }
