@@ -9,10 +9,19 @@ use crate::output::{self, Console};
 
 pub(super) fn warn_of_unrecorded_failure(key: &Key, host: &str, console: Console) {
     let is_mailed = !output::is_interactive() && !console.verbose;
-    let mail = is_mailed.then(|| DailyMail::about("dblock-history", host, key.to_string()));
+    let mail = is_mailed.then(|| mail_about(key, host));
     let text = format!(
-        "warning: the job under \"{key}\" has failed, but 'status' and 'alert' cannot show that, because the \
-         store has no space for its history; free some space on its disk"
+        "warning: the job under \"{key}\" did not succeed, but 'status' and 'alert' cannot see this run, \
+         because the store has no space for its history; free some space on its disk"
     );
     daily_mail::warn(mail.as_ref(), console, &text);
+}
+
+/// Has the next full disk reported at once.
+pub(super) fn reset_warning(key: &Key, host: &str) {
+    mail_about(key, host).reset();
+}
+
+fn mail_about(key: &Key, host: &str) -> DailyMail {
+    DailyMail::about("dblock-history", host, key.to_string())
 }

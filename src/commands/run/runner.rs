@@ -9,7 +9,7 @@ use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
 use super::epilogue::{Hook, HookCall};
-use super::full_history::warn_of_unrecorded_failure;
+use super::full_history;
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
@@ -120,8 +120,13 @@ impl<'a> Runner<'a> {
         self.setup.guard.dismiss();
 
         ended.print(&outcome, console);
-        if self.is_history_full && !verdict.succeeded && self.setup.due.is_none() {
-            warn_of_unrecorded_failure(&grant.key, &self.setup.claimant.host, console);
+        if self.setup.due.is_none() {
+            let host = &self.setup.claimant.host;
+            if !self.is_history_full {
+                full_history::reset_warning(&grant.key, host);
+            } else if !verdict.succeeded {
+                full_history::warn_of_unrecorded_failure(&grant.key, host, console);
+            }
         }
         let report = |verdict: &Verdict| RunReport {
             outcome: verdict.ending.as_str(),

@@ -253,8 +253,8 @@ fn a_failure_that_a_full_disk_keeps_out_of_the_history_is_reported() {
         mount -t tmpfs -o size=8m none "$0" && cd "$0" || exit 99
         export DBLOCK_URL=sqlite:$0/locks.db
         dblock run --key k -- sh -c 'cat /dev/zero >log 2>/dev/null; true' || exit
-        # The file has some empty pages left, which long entries use up sooner.
-        long=$(printf %0200d 0)
+        # The file has some empty pages left, which entries with long, wide texts use up sooner.
+        long=$(printf '🔒%.0s' $(seq 240))
         for round in $(seq 1000); do
             said=$(dblock run --key k --note "$long" -- false "$long" 2>&1)
             [ -z "$said" ] || break
