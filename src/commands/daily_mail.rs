@@ -6,8 +6,10 @@ use std::time::Duration;
 use super::session::Session;
 use super::state_file::StateFile;
 use crate::config;
-use crate::output::{self, Console};
+use crate::lock::Key;
+use crate::output::Console;
 use crate::schedule::is_a_day_after;
+use crate::store::Endpoint;
 use crate::system::clock;
 use crate::system::moment::HostTime;
 
@@ -25,15 +27,19 @@ pub(super) enum MailRole {
 }
 
 impl DailyMail {
-    pub(super) fn about(prefix: &str, host: &str, subject: String) -> Self {
+    fn about(prefix: &str, host: &str, subject: String) -> Self {
         let file = StateFile::about(prefix, host, &[subject]);
         Self { file }
+    }
+
+    pub(super) fn of_key(prefix: &str, key: &Key, store: &dyn Endpoint, host: &str) -> Self {
+        Self::about(prefix, host, format!("{} {key}", store.identity()))
     }
 
     /// Returns the limit for a command without a schedule, unless a person is looking. It goes by what
     /// the line says about its store, because the settings may be broken.
     pub(super) fn of_line(prefix: &str, subject: &dyn Display, session: &Session) -> Option<Self> {
-        let is_mailed = !output::is_interactive() && !session.console.verbose;
+        let is_mailed = session.console.is_unattended();
         let subject = format!("{} {subject}", session.sources.choice_of_store());
         is_mailed.then(|| Self::about(prefix, &config::claimant(&[], None).host, subject))
     }
@@ -47,7 +53,7 @@ impl DailyMail {
         last.is_some_and(|last| !is_a_day_after(started, last, period))
     }
 
-    /// Notes a start that has met the cause. Returns `None` if it cannot be noted, so that each start reports.
+    /// Notes a start that has met the cause. Returns `None` if it cannot be noted.
     pub(super) fn role_of(&self, started: HostTime, period: Duration) -> Option<MailRole> {
         if self.is_sent(started, period) {
             return Some(MailRole::StaysSilent);

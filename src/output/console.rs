@@ -41,6 +41,11 @@ impl Console {
         write_line("warning", line);
     }
 
+    /// Returns whether nobody is looking, so that cron would mail whatever is printed.
+    pub(crate) fn is_unattended(self) -> bool {
+        !is_interactive() && !self.verbose
+    }
+
     /// Points out input that is valid but doubtful, if somebody is looking. Cron would mail the
     /// line after every run, and the input may well be right.
     pub(crate) fn advise(self, advice: &dyn Display) {

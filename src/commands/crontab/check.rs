@@ -29,7 +29,7 @@ pub(super) fn check(
         }
         Err(problem) => problems.push(problem),
     }
-    let is_unattended = !output::is_interactive() && !console.verbose;
+    let is_unattended = console.is_unattended();
     // `--check >/dev/null` has never printed advice, not even beside a mistake, and cron would mail it.
     if problems.is_empty() || !is_unattended {
         warnings.extend(advice.iter().map(Advice::in_one_line));

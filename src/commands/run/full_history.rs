@@ -3,25 +3,41 @@
 //! Locks reuse the space of their rows, so they may work long after a disk has filled up. Without a schedule, only
 //! the history shows that a job fails, and so `status` and `alert` would go on taking it for healthy.
 
-use crate::commands::daily_mail::{self, DailyMail};
+use std::time::Duration;
+
+use crate::commands::daily_mail::{DailyMail, MailRole, REMARK};
 use crate::lock::Key;
-use crate::output::{self, Console};
+use crate::output::Console;
+use crate::store::Endpoint;
+use crate::system::clock;
 
-pub(super) fn warn_of_unrecorded_failure(key: &Key, host: &str, console: Console) {
-    let is_mailed = !output::is_interactive() && !console.verbose;
-    let mail = is_mailed.then(|| mail_about(key, host));
-    let text = format!(
-        "warning: the job under \"{key}\" did not succeed, but 'status' and 'alert' cannot see this run, \
-         because the store has no space for its history; free some space on its disk"
-    );
-    daily_mail::warn(mail.as_ref(), console, &text);
-}
+pub(super) struct FullHistoryWarning(DailyMail);
 
-/// Has the next full disk reported at once.
-pub(super) fn reset_warning(key: &Key, host: &str) {
-    mail_about(key, host).reset();
-}
+impl FullHistoryWarning {
+    pub(super) fn of(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
+        Self(DailyMail::of_key("dblock-history", key, store, host))
+    }
 
-fn mail_about(key: &Key, host: &str) -> DailyMail {
-    DailyMail::about("dblock-history", host, key.to_string())
+    pub(super) fn print(&self, key: &Key, console: Console) {
+        let text = format!(
+            "the job under \"{key}\" did not succeed, but 'status' and 'alert' cannot see this run, because \
+             the store has no space for its history; free some space on its disk"
+        );
+        if console.is_unattended() && self.claim_daily_mail() {
+            console.warn(&format_args!("warning: {text}; {REMARK}"));
+        } else {
+            console.advise(&text);
+        }
+    }
+
+    /// Has the next full disk reported at once.
+    pub(super) fn reset(&self) {
+        self.0.reset();
+    }
+
+    /// A host that cannot remember the mail sends none, or cron would mail after every run.
+    fn claim_daily_mail(&self) -> bool {
+        let role = self.0.role_of(clock::host_time(), Duration::ZERO);
+        matches!(role, Some(MailRole::Reports))
+    }
 }

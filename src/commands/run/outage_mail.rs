@@ -12,8 +12,7 @@ pub(super) struct OutageMail(DailyMail);
 
 impl OutageMail {
     pub(super) fn of(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
-        let subject = format!("{} {key}", store.identity());
-        Self(DailyMail::about("dblock-outage", host, subject))
+        Self(DailyMail::of_key("dblock-outage", key, store, host))
     }
 
     /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.

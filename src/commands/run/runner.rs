@@ -9,7 +9,6 @@ use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
 use super::epilogue::{Hook, HookCall};
-use super::full_history;
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
@@ -121,11 +120,10 @@ impl<'a> Runner<'a> {
 
         ended.print(&outcome, console);
         if self.setup.due.is_none() {
-            let host = &self.setup.claimant.host;
             if !self.is_history_full {
-                full_history::reset_warning(&grant.key, host);
+                self.setup.full_history.reset();
             } else if !verdict.succeeded {
-                full_history::warn_of_unrecorded_failure(&grant.key, host, console);
+                self.setup.full_history.print(&grant.key, console);
             }
         }
         let report = |verdict: &Verdict| RunReport {

@@ -3,6 +3,7 @@
 
 use anyhow::{Context, Error};
 
+use super::full_history::FullHistoryWarning;
 use super::spec::RunSpec;
 use crate::commands::host;
 use crate::config::{self, Settings};
@@ -22,6 +23,7 @@ pub(super) struct Setup {
     pub claimant: Claimant,
     pub due: Option<Due>,
     pub turns: Option<Turns>,
+    pub full_history: FullHistoryWarning,
     /// The leases of the enclosing jobs.
     pub outers: Vec<Outer>,
     pub lease_file: LeaseFile,
@@ -54,11 +56,14 @@ impl Setup {
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
         let due = spec.due(&claimant, settings);
         console.mailed = due.as_ref().is_some_and(|due| !due.trigger.is_manual());
+        let full_history =
+            FullHistoryWarning::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
         let mut setup = Self {
             console,
             claimant,
             due,
             turns,
+            full_history,
             outers,
             lease_file: host::lease_file()?,
             events,

@@ -214,10 +214,14 @@ impl Log {
     /// Returns whether the disk has this number of bytes left, and a file may be that
     /// long.
     pub(super) fn has_room(&self, bytes: u64) -> bool {
-        fstatvfs(&self.0).is_ok_and(|disk| {
-            let left = disk.blocks_available() * disk.fragment_size();
-            left.min(size_limit()) >= bytes
-        })
+        self.free_space().min(size_limit()) >= bytes
+    }
+
+    /// Returns the bytes that are left on the disk. A file system without a size, such as ramfs,
+    /// reports no blocks at all, and is not full.
+    pub(super) fn free_space(&self) -> u64 {
+        let disk = fstatvfs(&self.0).ok().filter(|disk| disk.blocks() > 0);
+        disk.map_or(u64::MAX, |it| it.blocks_available() * it.fragment_size())
     }
 
     /// Marks a grant as that of a living process, until this process closes the log

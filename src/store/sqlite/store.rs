@@ -202,10 +202,15 @@ impl Locks for SqliteStore {
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let (history, retention) = (self.limits.history, self.retention);
         let (released, is_full) = self.locked((Released::NotHeld, false), |tx| {
-            // A full disk must not keep the key closed.
-            let is_full = history && entry.is_some() && !tx.has_room_for_entry()?;
-            if let Some(entry) = entry.filter(|_| history && !is_full) {
-                tx.record_release(entry, retention)?;
+            let mut is_full = false;
+            if let Some(entry) = entry.filter(|_| history) {
+                // A lack of room must not keep the key closed.
+                if tx.has_room_for_entry()? {
+                    tx.record_release(entry, retention)?;
+                } else {
+                    // Otherwise the cause is `ulimit -f`, which the user has asked for.
+                    is_full = tx.file.log.free_space() < SPARE;
+                }
             }
             let rule = |rows: &mut _, now| schedule::release(rows, grant, end, entry, now);
             Ok((tx.apply(&grant.key, rule)?, is_full))

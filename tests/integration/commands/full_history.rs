@@ -6,6 +6,7 @@ use crate::support::store::TestStore;
 #[track_caller]
 fn assert_only_a_lost_failure_is_reported(store: &TestStore, set_full: impl Fn(bool)) {
     let run = |key| store.run(key).env("XDG_STATE_HOME", store.file("state"));
+    let other_store = TestStore::embedded();
     // The second time shows that a disk which fills up again is reported again.
     for _ in 0..2 {
         set_full(true);
@@ -13,6 +14,9 @@ fn assert_only_a_lost_failure_is_reported(store: &TestStore, set_full: impl Fn(b
         let failed = run("k").job("exit 5").run().code(5);
         failed.one_line(&["\"k\"", "no space for its history", "once a day"]);
         store.assert_free("k");
+        let elsewhere = other_store.run("k");
+        let elsewhere = elsewhere.env("XDG_STATE_HOME", store.file("state"));
+        elsewhere.job("true").run().code(0).quiet();
         run("k").job("exit 5").run().code(5).quiet();
         set_full(false);
         run("k").job("exit 5").run().code(5).quiet();

@@ -260,6 +260,9 @@ fn a_failure_that_a_full_disk_keeps_out_of_the_history_is_reported() {
             [ -z "$said" ] || break
         done
         echo "$said" >&2
+        # This host cannot remember its mail either, so it must send none.
+        XDG_STATE_HOME=$0 TMPDIR=$0 dblock run --key k -- false
+        [ $? = 1 ]
     "#;
     let mounted = store.file("mounted");
     fs::create_dir(&mounted).expect("a folder");
@@ -268,6 +271,31 @@ fn a_failure_that_a_full_disk_keeps_out_of_the_history_is_reported() {
         Err(why) => return skipped(&why),
     };
     run.run().code(0).one_line(&["no space for its history"]);
+}
+
+#[test]
+fn a_limit_on_the_size_of_files_is_not_reported_as_a_full_disk() {
+    let store = TestStore::embedded();
+    let script = "ulimit -f 128; exec dblock run --key k -- false";
+    store.shell(script).run().code(1).quiet();
+}
+
+#[test]
+fn a_file_system_without_a_size_keeps_a_history() {
+    let store = TestStore::embedded();
+    let script = r#"
+        mount -t ramfs none "$0" || exit 99
+        export DBLOCK_URL=sqlite:$0/locks.db
+        dblock run --key k --note recorded -- false
+        dblock history k --json | grep -q recorded
+    "#;
+    let mounted = store.file("mounted");
+    fs::create_dir(&mounted).expect("a folder");
+    let run = match in_namespaces(&store, "--mount", script) {
+        Ok(run) => run.arg(&mounted),
+        Err(why) => return skipped(&why),
+    };
+    run.run().code(0).quiet();
 }
 
 #[test]
