@@ -1,10 +1,10 @@
 //! What `--install` proposes for each job, and why.
 
 use super::changes::shown_line;
+use crate::crontab::check::host_checks::describe_host_check;
 use crate::crontab::check::review::{Review, doubtful_conversions};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::{Doubt, doubts};
-use crate::crontab::judge::host_check::{REQUEST_AS_CHECK, has_request_as_check};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::directives::named_key;
@@ -14,6 +14,7 @@ use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
+use crate::crontab::write::exit_status::host_check;
 use crate::crontab::write::keys::{JobKey, Keys};
 use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
@@ -215,11 +216,17 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
                 in_background: doubts.contains(&Doubt::Dispatcher),
             });
         }
-    } else if has_request_as_check(&job.tokens) {
-        proposal.reasons = vec![
-            format!("but {REQUEST_AS_CHECK}"),
-            "if the request already picks one host, leave the entry to every host".to_owned(),
-        ];
+    }
+    if proposal.placement == Placement::OneHost
+        && let Some(program) = host_check(&job.tokens)
+    {
+        if doubts.is_empty() {
+            proposal.reasons.clear();
+        }
+        proposal.reasons.extend([
+            format!("but {}", describe_host_check(&program)),
+            "if that check already picks one host, leave the entry to every host".to_owned(),
+        ]);
     }
     if let Some(former) = former {
         proposal.reasons.insert(0, remedies::of_new_key(&former));

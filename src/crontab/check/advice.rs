@@ -1,16 +1,16 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
-//! that nobody gets, a preference, a time zone or an option without effect, a request that chooses the
+//! that nobody gets, a preference, a time zone or an option without effect, a check that chooses the
 //! host, a variable that cron refuses, or a slip in dblock's arguments.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
 
 use super::calls::advice_on_calls;
+use super::host_checks::advice_on_host_check;
 use super::preferences::useless_preferences;
 use super::status_warning::describe;
 use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
-use crate::crontab::judge::host_check::{REQUEST_AS_CHECK, has_request_as_check};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::directives::named_keys;
@@ -41,7 +41,6 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let named = named_keys(table);
     let on_calls = |job| advice_on_calls(job, &named, host);
     let notes = unheard_alerts(table)
-        .chain(requests_as_checks(table))
         .chain(refused_variables(table))
         .chain(useless_preferences(table, host))
         .chain(ignored_zones(table))
@@ -57,6 +56,7 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
                 entry: wrong.entry.ok(),
             });
         }
+        advice.extend(advice_on_host_check(job, &named).map(|note| Advice { note, entry: None }));
     }
     advice.sort_by_key(|advice| advice.note.line);
     advice
@@ -80,20 +80,6 @@ fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
         Some(job.note(format!(
             "these alerts reach nobody, because {why}; {remedy}, or send them with --command"
         )))
-    })
-}
-
-fn requests_as_checks<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
-    // Any comment shows that a person has looked at the job.
-    let jobs = table.jobs.iter().filter(|job| job.directive.is_none());
-    jobs.filter_map(|job| {
-        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some())?;
-        has_request_as_check(locked.command).then(|| {
-            job.note(format!(
-                "{REQUEST_AS_CHECK}; if the request already picks one host, write the entry without \
-                 dblock, put '# dblock: skip' above it, and retire its key if it has been in use"
-            ))
-        })
     })
 }
 

@@ -6,12 +6,14 @@
 //! | `review.rs` | what it only mentions, unless it has `--strict` |
 //! | `advice.rs` | what it only mentions, even then |
 //! | `status_warning.rs`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
+//! | `host_checks.rs` | the advice on a check that may choose the host |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
 
 pub(super) mod advice;
 mod calls;
 pub(super) mod flocks;
+pub(super) mod host_checks;
 pub(super) mod mistakes;
 mod preferences;
 pub(super) mod review;

@@ -11,6 +11,7 @@ use crate::crontab::read::command::date_test;
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::naming::has_date;
+use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, is_among, steps};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +81,7 @@ pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<
     let doubts = [
         subject.map(Doubt::ProbablyHostLocal),
         names_host(job, host).then_some(Doubt::NamesHost),
-        has_own_test(job, &steps).then(|| doubt_about_test(job)),
+        has_own_test(&job.tokens).then(|| doubt_about_test(job)),
         is_dispatcher(job, &steps).then_some(Doubt::Dispatcher),
         job.marker.map(Doubt::WrittenBy),
         has_dated_release(job).then_some(Doubt::DatedRelease),
@@ -113,16 +114,17 @@ fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
 }
 
 /// Returns whether a job runs only after a test whose result may differ from host to host.
-fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+pub(in crate::crontab) fn has_own_test(command: &[ShellToken]) -> bool {
+    let steps = steps(command);
     let Some((_, before_last)) = steps.split_last() else {
         return false;
     };
     let mut tests = before_last
         .iter()
         .filter(|step| step.decides() && may_be_test(step));
-    let has_usual_form = date_test(&job.tokens).is_some();
+    let has_usual_form = date_test(command).is_some();
     tests.any(|test| {
-        !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, steps)
+        !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, &steps)
     })
 }
 

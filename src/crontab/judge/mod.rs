@@ -8,12 +8,10 @@
 //! | `script.rs` | the scripts that a job starts |
 //! | `roles.rs` | which of a command's programs is the job |
 //! | `requests.rs` | whether a request with curl or wget is more than a ping |
-//! | `host_check.rs` | requests that seem to ask whether this host runs the job |
 //! | `result_test.rs` | tests that only look at the job's result |
 
 pub(super) mod certainly_local;
 pub(super) mod doubts;
-pub(super) mod host_check;
 mod probably_local;
 pub(super) mod requests;
 mod result_test;

@@ -13,7 +13,7 @@ pub(in crate::crontab) const FILTERS: [&str; 6] =
 /// The programs that only pass a message on.
 const MESSENGERS: &str = "cat logger mail mailx sendmail systemd-cat tail tee";
 
-pub(super) const ROLES_OF_HOST: &str = "leader master primary";
+const ROLES_OF_HOST: &str = "leader master primary";
 
 /// How likely a command is to be the job itself, from the least likely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -184,6 +184,19 @@ pub(super) fn may_be_test(step: &ShellStep) -> bool {
 
 fn is_named_after_role(step: &ShellStep) -> bool {
     has_word_in_name(step, ROLES_OF_HOST)
+}
+
+/// Returns whether a step is a request such as `curl URL/primary`. The role has to be the whole end of the path,
+/// because `…/sync-master-data` is a job.
+pub(in crate::crontab) fn asks_for_role(step: &ShellStep) -> bool {
+    let addresses = step.operands().filter_map(|url| url.split('?').next());
+    let mut paths = addresses.filter_map(|it| it.trim_end_matches('/').rsplit_once('/'));
+    step.is_one_of("curl wget")
+        && paths.any(|(before, name)| {
+            let is_server = before.ends_with('/');
+            let role = name.trim_start_matches("is").trim_start_matches(['-', '_']);
+            !is_server && is_among(ROLES_OF_HOST, &role.to_lowercase())
+        })
 }
 
 fn has_word_in_name(step: &ShellStep, words: &str) -> bool {

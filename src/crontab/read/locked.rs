@@ -36,6 +36,9 @@ pub(in crate::crontab) fn calls_of_dblock(job: &JobLine<'_>, named: &NamedKeys) 
     calls
 }
 
+/// The form in which a host that fails a check leaves the run to the others. Any program may stand behind the `if`.
+pub(in crate::crontab) const CHECK_BEFORE_LOCK: &str = "if CHECK; then dblock run …; fi";
+
 /// The parts of a command that starts `dblock run`.
 #[derive(Debug)]
 pub(in crate::crontab) struct Locked<'a> {
@@ -137,10 +140,15 @@ impl<'a> Locked<'a> {
         // Without pipefail, dblock would take the status of the pipe's last command for the job's.
         let has_pipe = job.tokens.iter().any(|token| token.is(&["|", "|&"]));
         let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
-        Some(job.note(format!(
+        let mut text = format!(
             "the {operator} is outside the lock, so it acts on every host; put the whole command \
              into {shell} -c '…' after --"
-        )))
+        );
+        let may_have_check = |word: &ShellToken| word.is(&["&&", "||"]) || word.text == "if";
+        if self.before.iter().any(may_have_check) {
+            text += &format!(", but leave any check of the host in front: {CHECK_BEFORE_LOCK}");
+        }
+        Some(job.note(text))
     }
 
     /// Returns the first operator before dblock that is a pipe, or follows more than a preparation.

@@ -3,7 +3,7 @@
 use super::shell::{self, ShellToken, TokenKind};
 
 /// How deeply scripts within scripts are followed.
-const DEPTH_MAX: usize = 4;
+pub(in crate::crontab) const DEPTH_MAX: usize = 4;
 
 /// A program that starts the command which follows its own arguments.
 struct Launcher {

@@ -1,6 +1,7 @@
 //! What the conversion and `--check` advise without changing their exit status.
 
 mod arguments;
+mod host_checks;
 mod new_entries;
 mod real_shell;
 mod remarks;
@@ -12,8 +13,14 @@ use super::*;
 
 const START: &str = "0 2 * * * dblock run --every '0 2 * * *' --key ";
 
+/// Returns the advice on checks that may choose the host, and all other advice. An entry can deserve both.
+fn advice_by_subject(text: &str) -> (Vec<Advice>, Vec<Advice>) {
+    let all = advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost);
+    (all.into_iter()).partition(|it| it.note.text.contains("decide whether the job runs"))
+}
+
 fn advice_for(text: &str) -> Vec<Advice> {
-    advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
+    advice_by_subject(text).1
 }
 
 /// Returns the converted crontab with one nightly command, in which JOB is a script of the user's.

@@ -39,6 +39,7 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         @daily /usr/sbin/sendmail boss <report                 => OneHost nothing in the line
         @daily /opt/shop/sync                                  => OneHost nothing in the line
         @daily curl -f db:8008/primary && report               => OneHost use up the run
+        @daily ./check || exit 0; report                       => OneHost use up the run
         @daily journalctl --vacuum-time=7d                     => EveryHost logs
         @daily /usr/bin/php /opt/clearTmp.php                  => EveryHost temporary files
         @daily "/opt/.acme.sh"/acme.sh --cron                  => EveryHost certificates

@@ -12,6 +12,7 @@ mod dry_run;
 mod exit;
 mod hidden_failure;
 mod hook;
+mod host_check;
 mod http_error;
 mod later;
 mod loop_list;
@@ -31,6 +32,7 @@ mod work;
 
 pub(in crate::crontab) use self::cause::{Assumptions, Cause, Obstacle};
 use self::context::Context;
+pub(in crate::crontab) use self::host_check::host_check;
 use self::http_error::hidden_http_error;
 use self::lost_in_substitutions::lost_in_substitutions;
 use self::script::Script;

@@ -132,7 +132,9 @@ fn the_entry_to_write_instead_passes_all_checks_and_can_be_undone() {
                 .all(|it| warnings_before.contains(it)),
             "{entry}"
         );
-        assert_eq!(advice(&table, &FakeHost), [], "{entry}");
+        let (on_checks, others) = advice_by_subject(&entry);
+        assert_eq!(others, [], "{entry}");
+        assert_eq!(on_checks, advice_by_subject(&text).0, "{entry}");
         assert_eq!(converted(&entry, None).expect(&entry).text, entry);
         let undone = undo(&table).expect(&entry).text;
         assert!(!undone.contains("dblock run"), "{undone}");

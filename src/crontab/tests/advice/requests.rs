@@ -136,35 +136,6 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
 }
 
 #[test]
-fn a_request_that_may_ask_for_the_role_of_the_host_is_pointed_out_and_is_no_mistake() {
-    let table = "
-        curl -f http://db:8008/primary && JOB            => use up the run
-        curl -f db:8008/leader?lag=1 && curl -f u/run    => use up the run
-        wget -qO- u/is_master/ || exit; JOB              => use up the run
-        curl -f u || exit 0; JOB                         => use up the run
-        curl -f u || { echo standby; exit 0; }; JOB      => use up the run
-        set -e; curl -f u/primary; JOB                   => use up the run
-        curl -f u/isLeader | jq -e . && JOB              => use up the run
-        curl -f u || { date | logger; exit 0; }; JOB     => use up the run
-        curl -f u/replica && exit 0; JOB                 => use up the run
-        bash -o pipefail -c 'curl -f u/primary && JOB | ts' => use up the run
-        curl u/master-backup/start && JOB                =>
-        curl -f https://primary && JOB                   =>
-        curl -f u/sync-master-data && curl u             =>
-        curl u/start || exit 1; cd /srv || exit 0; JOB   =>
-        curl u/primary || true; JOB                      =>
-        JOB && { curl u/primary || true; }               =>";
-    for (command, words) in cases(table) {
-        let text = converted_entry(&command);
-        let mut notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
-        notes.retain(|it| !it.text.contains("exit status"));
-        assert_one_note(&notes, words, &text);
-        let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_eq!(review(&table, &FakeHost), [], "{text}");
-    }
-}
-
-#[test]
 fn there_is_no_new_entry_that_ignores_a_request_on_which_a_later_command_depends() {
     let table = "
         /opt/pre && curl -f u || exit 1; JOB   => has to stay where it is

@@ -9,6 +9,8 @@ mod comparison;
 mod shell;
 mod values;
 
+use std::collections::BTreeSet;
+
 use self::shell::{End, Outcome, Premises, play};
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::syntax::{AndOr, span_of};
@@ -130,6 +132,36 @@ pub(super) fn skipped_by_failure(script: &[AndOr<'_>], job: &[ShellToken]) -> Ve
         .into_iter()
         .zip(bad_runs(script, job, usize::MAX));
     Vec::from_iter(runs.flat_map(|(good_run, bad_run)| &good_run.reached - &bad_run.reached))
+}
+
+/// What a script leaves out for one answer of a check, compared with a successful run for the other answer.
+pub(super) struct Skip {
+    /// Whether that answer is a failure.
+    pub is_after_failure: bool,
+    /// Whether the script still succeeds.
+    pub succeeds: bool,
+    /// Where the pipelines begin that it leaves out.
+    pub left_out: BTreeSet<usize>,
+    /// Where those begin that run for both answers.
+    pub common: BTreeSet<usize>,
+    /// Where those begin that run only for this answer.
+    pub added: BTreeSet<usize>,
+}
+
+/// Returns that for each answer of the pipeline at the beginning of `check`, and of the unknown tests.
+pub(super) fn skips(script: &[AndOr<'_>], check: &[ShellToken]) -> Vec<Skip> {
+    let skip = |run: &Outcome, other: &Outcome, is_after_failure| {
+        (other.status == 0).then(|| Skip {
+            is_after_failure,
+            succeeds: run.status == 0,
+            left_out: &other.reached - &run.reached,
+            common: &other.reached & &run.reached,
+            added: &run.reached - &other.reached,
+        })
+    };
+    let runs = (bad_runs(script, check, 0).into_iter()).zip(bad_runs(script, check, usize::MAX));
+    let skips = runs.flat_map(|(yes, no)| [skip(&no, &yes, true), skip(&yes, &no, false)]);
+    Vec::from_iter(skips.flatten())
 }
 
 /// Returns whether the script succeeds after a failure of that pipeline, with work or a request that it otherwise

@@ -5,10 +5,9 @@ use super::main_program::{innermost_pipelines, pipelines_with_work};
 use super::settled::ignores_failure_at;
 use super::substituted::keeps_status_of_assigned_program;
 use super::variables::saves_status;
-use super::work::is_own_program;
+use super::work::{is_own_program, words};
 use crate::crontab::judge::roles::Role;
 use crate::crontab::read::shell::{ShellToken, substitutions};
-use crate::crontab::read::steps::all_steps;
 use crate::crontab::read::syntax::{AndOr, Pipeline, span_of};
 
 /// Returns the job of a script that succeeds although this has failed, unless its author has said that it should.
@@ -68,9 +67,4 @@ fn has_status_from_elsewhere(command: &AndOr<'_>) -> bool {
         word.is_assignment() && inner.any(|it| it.text == "$?")
     };
     command.tokens.iter().any(prints_status)
-}
-
-fn words(pipeline: &Pipeline<'_>) -> Vec<String> {
-    let steps = all_steps(pipeline.tokens).into_iter();
-    Vec::from_iter(steps.flat_map(|step| step.words).map(|word| word.text))
 }

@@ -32,3 +32,9 @@ pub(super) fn is_own_program(pipeline: &Pipeline<'_>) -> bool {
 pub(super) fn is_likely_job(pipeline: &Pipeline<'_>) -> bool {
     pipeline.role() == Role::Job || is_own_program(pipeline)
 }
+
+/// Returns the programs and the arguments of a pipeline. Another try of it has the same.
+pub(super) fn words(pipeline: &Pipeline<'_>) -> Vec<String> {
+    let steps = all_steps(pipeline.tokens).into_iter();
+    Vec::from_iter(steps.flat_map(|step| step.words).map(|word| word.text))
+}

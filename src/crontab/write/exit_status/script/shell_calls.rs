@@ -16,11 +16,8 @@ use super::super::verification::{Caveats, Rewrite};
 use super::{Position, Script, tokens_of_script};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
-use crate::crontab::read::steps::{ShellCall, all_steps, captured, shell_call};
+use crate::crontab::read::steps::{DEPTH_MAX, ShellCall, all_steps, captured, shell_call};
 use crate::crontab::read::syntax;
-
-/// How deeply scripts within scripts are followed.
-const DEPTH_MAX: usize = 4;
 
 /// Each captured command takes dry runs of its own, so a script with very many must not be tried to its end.
 const CAPTURES_MAX: usize = 8;

@@ -1,0 +1,49 @@
+//! The advice on a check under the lock that may choose the host.
+//!
+//! Earlier versions lock such an entry and pass it with `--strict`, so this is no `Doubt`.
+
+use crate::crontab::judge::doubts::has_own_test;
+use crate::crontab::note::LineNote;
+use crate::crontab::read::directives::{NamedKeys, named_key};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::{CHECK_BEFORE_LOCK, Locked};
+use crate::crontab::read::naming::looks_generated;
+use crate::crontab::write::exit_status::host_check;
+
+/// With these, the success of one host makes the others skip the job.
+const OPTIONS_FOR_ONE_RUN: [&str; 3] = ["every", "once", "once-per"];
+
+pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
+    let locked = Locked::of(job)?;
+    let runs_once = OPTIONS_FOR_ONE_RUN
+        .iter()
+        .any(|it| locked.option(it).is_some());
+    if !runs_once || is_covered_by_doubt(job, &locked, named) {
+        return None;
+    }
+    let finding = describe_host_check(&host_check(locked.command)?);
+    Some(job.note(format!(
+        "{finding}; if its answer can differ between hosts, keep the key, and move it in front of \
+         dblock: {CHECK_BEFORE_LOCK}"
+    )))
+}
+
+pub(in crate::crontab) fn describe_host_check(program: &str) -> String {
+    let program = if program.starts_with('[') {
+        "a test"
+    } else {
+        program
+    };
+    format!(
+        "{program} seems to decide whether the job runs, and a host that skips it can use up the run"
+    )
+}
+
+/// Returns whether the user gets the doubt about a test of its own, or has answered that in `--install`.
+fn is_covered_by_doubt(job: &JobLine<'_>, locked: &Locked<'_>, named: &NamedKeys) -> bool {
+    // The answer "one" puts the generated key into a comment. Any other comment may be about something else.
+    let is_answered = named_key(job).is_some_and(|key| looks_generated(&key));
+    has_own_test(locked.command)
+        && locked.is_converted(job, named)
+        && (job.directive.is_none() || is_answered)
+}

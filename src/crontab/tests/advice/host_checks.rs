@@ -1,0 +1,124 @@
+//! The advice on a check with which one host can use up the run of all.
+
+use super::*;
+
+fn notes_on_checks(text: &str) -> Vec<LineNote> {
+    Vec::from_iter(advice_by_subject(text).0.into_iter().map(|it| it.note))
+}
+
+/// Each row has a command, and words of its advice if it is to have any.
+fn assert_advice(table: &'static str) {
+    for (command, words) in cases(table) {
+        let text = format!(
+            "# dblock: --key n\n0 2 * * * {}\n",
+            command.replace("JOB", "/opt/job")
+        );
+        let text = converted(&text, Some(Format::User)).expect(&text).text;
+        assert_one_note(&notes_on_checks(&text), words, &text);
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
+    }
+}
+
+#[test]
+fn a_check_that_skips_the_job_with_status_0_is_pointed_out() {
+    let table = r#"
+        ./check || exit 0; JOB                           => check seems to decide
+        ./check || exit 0; rsync a b | logger            => check seems to decide
+        ./check || exit 0; JOB || true                   => check seems to decide
+        ./check || exit 0; curl -f u                     => check seems to decide
+        ./standby && exit; JOB                           => standby seems to decide
+        ! ./check || JOB                                 => check seems to decide
+        if ./check; then JOB; fi                         => check seems to decide
+        ./check; [ $? = 0 ] || exit 0; JOB               => check seems to decide
+        /opt/pre; ./check $(date +\%F) || exit 0; JOB    => check seems to decide
+        (./check || exit 0; JOB) 2>&1 | logger           => check seems to decide
+        flock /l -c './check || exit 0; JOB'             => check seems to decide
+        docker exec db sh -c './check || exit 0; JOB'    => check seems to decide
+        curl -f u || { date | logger; exit 0; }; JOB     => curl seems to decide
+        cd /srv || exit 0; JOB                           => cd seems to decide
+        [ -f /etc/standby ] || JOB                       => a test seems to decide
+        f=/etc/active; [ -f $f ] || exit 0; JOB          => a test seems to decide
+        r=$(./role); [ "$r" = active ] || exit 0; JOB    => a test seems to decide
+        [ -f /in/$(date +\%F) ] || exit 0; JOB           => a test seems to decide"#;
+    assert_advice(table);
+}
+
+#[test]
+fn a_request_for_the_role_of_the_host_is_pointed_out_with_any_status() {
+    let table = "
+        curl -f http://db:8008/primary && JOB            => curl seems to decide
+        curl -f u/primary && JOB || true                 => curl seems to decide
+        curl -f db:8008/leader?lag=1 && curl -f u/run    => curl seems to decide
+        wget -qO- u/is_master/ || exit; JOB              => wget seems to decide
+        set -e; curl -f u/primary; JOB                   => curl seems to decide
+        curl -f u/isLeader | jq -e . && JOB              => curl seems to decide
+        bash -o pipefail -c 'curl -f u/primary && JOB | ts' => curl seems to decide
+        curl u/master-backup/start && JOB                =>
+        curl -f https://primary && JOB                   =>
+        curl -f u/sync-master-data && curl u             =>
+        curl u/primary || true; JOB                      =>
+        JOB && { curl u/primary || true; }               =>";
+    assert_advice(table);
+}
+
+#[test]
+fn other_conditions_are_not_taken_for_checks_of_the_host() {
+    let table = r"
+        cd /srv && JOB || true                           =>
+        cd /srv && JOB || exit 0                         =>
+        /opt/pre || exit; JOB                            =>
+        JOB && /opt/upload || true                       =>
+        JOB || /opt/notify                               =>
+        JOB && exit; sleep 9; JOB                        =>
+        JOB && exit; /opt/notify; exit 1                 =>
+        if JOB; then curl u; fi                          =>
+        JOB || exit; [ -f old ] || exit 0; rm old        =>
+        JOB; s=$?; [ $s = 0 ] || exit $s; /opt/upload    =>
+        e=0; JOB || e=1; [ $e = 0 ] || exit $e; /opt/b   =>
+        [ $(date +\%u) = 7 ] && JOB                      =>
+        d=$(date +\%u); [ $d = 7 ] || exit 0; JOB        =>
+        date +\%u | grep -q 7 || exit 0; JOB             =>
+        for f in *; do [ -f $f ] || continue; JOB || exit; done =>";
+    assert_advice(table);
+}
+
+#[test]
+fn a_check_is_pointed_out_once_and_not_after_the_user_has_answered() {
+    let with_test = converted_entry("test -f /active || exit 0; JOB");
+    let table = Table::read(&with_test, None, &FakeHost).expect(&with_test);
+    assert_one_note(&review(&table, &FakeHost), "test of its own", &with_test);
+    assert_eq!(notes_on_checks(&with_test), []);
+
+    let key = with_test[START.len()..].split(' ').next().expect("a key");
+    assert_eq!(
+        notes_on_checks(&format!("# dblock: --key {key}\n{with_test}")),
+        []
+    );
+
+    let by_hand = with_test.replace(key, "report");
+    for text in [by_hand, converted_entry("./check || exit 0; JOB")] {
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_one_note(&notes_on_checks(&text), "in front of dblock", &text);
+    }
+}
+
+#[test]
+fn a_check_in_front_of_dblock_is_never_sent_under_the_lock() {
+    let table = "
+        if ./check; then RUN x; fi                 =>
+        if ! ./standby >/dev/null; then RUN x; fi  =>
+        if sh -c 'ip a | grep -q v'; then RUN x; fi =>
+        ./check && RUN x                           => leave any check of the host in front
+        ./check || exit 0; RUN x                   => leave any check of the host in front
+        if ./check; then RUN x | gzip; fi          => leave any check of the host in front";
+    for (command, words) in cases(table) {
+        let text = format!("0 2 * * * {command}");
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        assert_one_note(&check(&table, &FakeHost), words, &text);
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_eq!(advice(&table, &FakeHost), [], "{text}");
+    }
+}
