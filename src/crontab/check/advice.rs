@@ -9,6 +9,7 @@ use super::calls::advice_on_calls;
 use super::host_checks::advice_on_host_check;
 use super::preferences::useless_preferences;
 use super::status_warning::describe;
+use super::variables::refused_variables;
 use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
@@ -16,7 +17,7 @@ use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::directives::named_keys;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::scheduled::scheduled;
-use crate::crontab::read::table::{Table, refused_variables};
+use crate::crontab::read::table::Table;
 use crate::crontab::write::exit_status::wrong_status;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

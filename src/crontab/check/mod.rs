@@ -6,7 +6,7 @@
 //! | `review.rs` | what it only mentions, unless it has `--strict` |
 //! | `advice.rs` | what it only mentions, even then |
 //! | `status_warning.rs`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
-//! | `host_checks.rs` | the advice on a check that may choose the host |
+//! | `host_checks.rs`, `variables.rs` | the advice on a check that may choose the host, and on a variable that cron refuses |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
 
@@ -18,3 +18,4 @@ pub(super) mod mistakes;
 mod preferences;
 pub(super) mod review;
 mod status_warning;
+mod variables;

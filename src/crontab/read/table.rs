@@ -161,15 +161,20 @@ fn content(line: &str) -> &str {
 
 fn assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
     let mut assignments = Assignments::default();
-    for (line, whole) in (1..).zip(lines) {
-        let content = content(whole);
-        if !content.starts_with('#')
-            && let Some((name, value)) = variable(content)
-        {
-            assignments.add(line, name, value);
-        }
+    for (line, name, value) in written_variables(lines) {
+        assignments.add(line, without_quotes(name), without_quotes(value));
     }
     assignments
+}
+
+/// Returns the number, the name and the value of each line that sets a variable, with any quotes.
+pub(in crate::crontab) fn written_variables<'a>(
+    lines: &[&'a str],
+) -> impl Iterator<Item = (usize, &'a str, &'a str)> {
+    (1..).zip(lines).filter_map(|(line, whole)| {
+        let (name, value) = variable(content(whole))?;
+        (!name.starts_with('#')).then_some((line, name, value))
+    })
 }
 
 fn errors(lines: &[&str]) -> Vec<LineNote> {
@@ -192,48 +197,15 @@ fn errors(lines: &[&str]) -> Vec<LineNote> {
     errors
 }
 
-/// Returns a note on each variable for which cron ignores the whole crontab. Earlier versions have accepted these
-/// lines, so they are not among the table's errors.
-pub(in crate::crontab) fn refused_variables(table: &Table<'_>) -> Vec<LineNote> {
-    let mut notes = Vec::new();
-    for (line, whole) in (1..).zip(&table.lines) {
-        let content = content(whole);
-        if !content.starts_with('#')
-            && variable(content).is_some()
-            && let Some((_, value)) = content.split_once('=')
-            && let Some(remedy) = remedy_for_value(value.trim_matches(BLANKS), table.format)
-        {
-            let text = format!(
-                "Debian's cron cannot read this variable, and refuses the whole crontab; {remedy}"
-            );
-            notes.push(LineNote::new(line, text));
-        }
-    }
-    notes
-}
-
-fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
-    match value.chars().next() {
-        _ if format == Format::Busybox => None,
-        // Some crons accept that. In a user's crontab it cannot go unnoticed, because crontab(1) refuses it.
-        None if format == Format::System => Some("write \"\" for an empty value"),
-        Some(quote @ ('"' | '\'')) if !matches!(value[1..].split_once(quote), Some((_, ""))) => {
-            Some(
-                "put the whole value into one pair of quotes, and any comment on a line of its own",
-            )
-        }
-        _ => None,
-    }
-}
-
 /// Reads `NAME = value`, either of which may be in quotes.
 fn variable(line: &str) -> Option<(&str, &str)> {
-    fn bare(text: &str) -> &str {
-        let text = text.trim_matches(BLANKS);
-        let inside = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
-        inside('"').or_else(|| inside('\'')).unwrap_or(text)
-    }
     let (name, value) = line.split_once('=')?;
-    let is_one_word = !name.trim_matches(BLANKS).contains(BLANKS) || name.starts_with(['"', '\'']);
-    is_one_word.then(|| (bare(name), bare(value)))
+    let (name, value) = (name.trim_matches(BLANKS), value.trim_matches(BLANKS));
+    let is_one_word = !name.contains(BLANKS) || name.starts_with(['"', '\'']);
+    is_one_word.then_some((name, value))
+}
+
+fn without_quotes(text: &str) -> &str {
+    let inside = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
+    inside('"').or_else(|| inside('\'')).unwrap_or(text)
 }

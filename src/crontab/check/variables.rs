@@ -1,0 +1,31 @@
+//! The advice on a variable for which cron ignores the whole crontab.
+//!
+//! Earlier versions have accepted these lines, so they are not among the table's errors.
+
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::note::LineNote;
+use crate::crontab::read::table::{Table, written_variables};
+
+pub(super) fn refused_variables<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    written_variables(&table.lines).filter_map(|(line, _, value)| {
+        let remedy = remedy_for_value(value, table.format)?;
+        let text = format!(
+            "Debian's cron cannot read this variable, and refuses the whole crontab; {remedy}"
+        );
+        Some(LineNote::new(line, text))
+    })
+}
+
+fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
+    match value.chars().next() {
+        _ if format == Format::Busybox => None,
+        // Some crons accept that. In a user's crontab it cannot go unnoticed, because crontab(1) refuses it.
+        None if format == Format::System => Some("write \"\" for an empty value"),
+        Some(quote @ ('"' | '\'')) if !matches!(value[1..].split_once(quote), Some((_, ""))) => {
+            Some(
+                "put the whole value into one pair of quotes, and any comment on a line of its own",
+            )
+        }
+        _ => None,
+    }
+}
