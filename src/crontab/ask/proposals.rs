@@ -1,7 +1,7 @@
 //! What `--install` proposes for each job, and why.
 
 use super::changes::shown_line;
-use crate::crontab::check::host_checks::describe_host_check;
+use crate::crontab::check::host_checks::{IF_IT_PICKS_ONE_HOST, describe_host_check};
 use crate::crontab::check::review::{Review, doubtful_conversions};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::{Doubt, doubts};
@@ -218,14 +218,14 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         }
     }
     if proposal.placement == Placement::OneHost
-        && let Some(program) = host_check(&job.tokens)
+        && let Some(check) = host_check(&job.tokens)
     {
         if doubts.is_empty() {
             proposal.reasons.clear();
         }
         proposal.reasons.extend([
-            format!("but {}", describe_host_check(&program)),
-            "if that check already picks one host, leave the entry to every host".to_owned(),
+            format!("but {}", describe_host_check(&check)),
+            format!("{IF_IT_PICKS_ONE_HOST}, leave the entry to every host"),
         ]);
     }
     if let Some(former) = former {

@@ -6,9 +6,13 @@ use crate::crontab::judge::doubts::has_own_test;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{NamedKeys, named_key};
 use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::{CHECK_BEFORE_LOCK, Locked};
+use crate::crontab::read::locked::Locked;
 use crate::crontab::read::naming::looks_generated;
 use crate::crontab::write::exit_status::host_check;
+
+/// Otherwise the job would run several times without the lock.
+pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
+    "if that is only a check, and already picks one host";
 
 /// With these, the success of one host makes the others skip the job.
 const OPTIONS_FOR_ONE_RUN: [&str; 3] = ["every", "once", "once-per"];
@@ -23,17 +27,12 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
     }
     let finding = describe_host_check(&host_check(locked.command)?);
     Some(job.note(format!(
-        "{finding}; if its answer can differ between hosts, keep the key, and move it in front of \
-         dblock: {CHECK_BEFORE_LOCK}"
+        "{finding}; {IF_IT_PICKS_ONE_HOST}, write the entry without dblock, put '# dblock: skip' \
+         above it in place of any other such comment, and retire its key if it has been in use"
     )))
 }
 
 pub(in crate::crontab) fn describe_host_check(program: &str) -> String {
-    let program = if program.starts_with('[') {
-        "a test"
-    } else {
-        program
-    };
     format!(
         "{program} seems to decide whether the job runs, and a host that skips it can use up the run"
     )

@@ -252,7 +252,7 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             "JOB || { s=$?; …; exit $s; }, or use a script if a later command has to run after a \
              failure too, or if a request before the || only reports; a check goes before the job, \
              as CHECK || exit 0, but only if all hosts get the same answer: otherwise a host that \
-             fails it uses up the run, so write if CHECK; then dblock run …; fi",
+             fails it uses up the run, so run such an entry without dblock",
         ),
         Cause::Hidden { job } => (
             job,

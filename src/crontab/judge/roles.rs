@@ -191,7 +191,7 @@ fn is_named_after_role(step: &ShellStep) -> bool {
 pub(in crate::crontab) fn asks_for_role(step: &ShellStep) -> bool {
     let addresses = step.operands().filter_map(|url| url.split('?').next());
     let mut paths = addresses.filter_map(|it| it.trim_end_matches('/').rsplit_once('/'));
-    step.is_one_of("curl wget")
+    role_of_step(&step.without_condition(), false) == Role::Ping
         && paths.any(|(before, name)| {
             let is_server = before.ends_with('/');
             let role = name.trim_start_matches("is").trim_start_matches(['-', '_']);

@@ -36,9 +36,6 @@ pub(in crate::crontab) fn calls_of_dblock(job: &JobLine<'_>, named: &NamedKeys) 
     calls
 }
 
-/// The form in which a host that fails a check leaves the run to the others. Any program may stand behind the `if`.
-pub(in crate::crontab) const CHECK_BEFORE_LOCK: &str = "if CHECK; then dblock run …; fi";
-
 /// The parts of a command that starts `dblock run`.
 #[derive(Debug)]
 pub(in crate::crontab) struct Locked<'a> {
@@ -144,9 +141,11 @@ impl<'a> Locked<'a> {
             "the {operator} is outside the lock, so it acts on every host; put the whole command \
              into {shell} -c '…' after --"
         );
+        // Under the lock, a host that fails the check would use up the run.
         let may_have_check = |word: &ShellToken| word.is(&["&&", "||"]) || word.text == "if";
         if self.before.iter().any(may_have_check) {
-            text += &format!(", but leave any check of the host in front: {CHECK_BEFORE_LOCK}");
+            text += ", unless a part of it checks the host (see CHECKS OF THE HOST in \
+                     'man dblock-crontab')";
         }
         Some(job.note(text))
     }

@@ -37,6 +37,17 @@ fn a_check_that_skips_the_job_with_status_0_is_pointed_out() {
         flock /l -c './check || exit 0; JOB'             => check seems to decide
         docker exec db sh -c './check || exit 0; JOB'    => check seems to decide
         curl -f u || { date | logger; exit 0; }; JOB     => curl seems to decide
+        if ./check; then JOB || true; fi                 => check seems to decide
+        if ./check; then JOB; echo done; fi              => check seems to decide
+        if ./check; then curl -f https://a/cron.php; fi  => check seems to decide
+        /opt/pre; ./check || exit 0; psql -c x           => check seems to decide
+        echo x | ./check || exit 0; JOB                  => check seems to decide
+        A=db1; /opt/is-primary $A || exit 0; JOB         => is-primary seems to decide
+        [ "$(hostname)" = db1 ] || exit 0; JOB           => a test seems to decide
+        A=db1; [ "$(hostname)" = $A ] || exit 0; JOB     => a test seems to decide
+        if ./standby; then :; else JOB; fi               => standby seems to decide
+        test -f /active && JOB || true                   => a test seems to decide
+        if JOB; then /opt/upload; fi                     => if that is only a check
         cd /srv || exit 0; JOB                           => cd seems to decide
         [ -f /etc/standby ] || JOB                       => a test seems to decide
         f=/etc/active; [ -f $f ] || exit 0; JOB          => a test seems to decide
@@ -58,6 +69,7 @@ fn a_request_for_the_role_of_the_host_is_pointed_out_with_any_status() {
         curl u/master-backup/start && JOB                =>
         curl -f https://primary && JOB                   =>
         curl -f u/sync-master-data && curl u             =>
+        curl -fo a.tgz u/tarball/master && JOB           =>
         curl u/primary || true; JOB                      =>
         JOB && { curl u/primary || true; }               =>";
     assert_advice(table);
@@ -70,6 +82,7 @@ fn other_conditions_are_not_taken_for_checks_of_the_host() {
         cd /srv && JOB || exit 0                         =>
         /opt/pre || exit; JOB                            =>
         JOB && /opt/upload || true                       =>
+        (flock -n 9 || exit 0; JOB) 9>/l                 =>
         JOB || /opt/notify                               =>
         JOB && exit; sleep 9; JOB                        =>
         JOB && exit; /opt/notify; exit 1                 =>
@@ -101,7 +114,7 @@ fn a_check_is_pointed_out_once_and_not_after_the_user_has_answered() {
     for text in [by_hand, converted_entry("./check || exit 0; JOB")] {
         let table = Table::read(&text, None, &FakeHost).expect(&text);
         assert_eq!(review(&table, &FakeHost), [], "{text}");
-        assert_one_note(&notes_on_checks(&text), "in front of dblock", &text);
+        assert_one_note(&notes_on_checks(&text), "without dblock", &text);
     }
 }
 
@@ -109,11 +122,12 @@ fn a_check_is_pointed_out_once_and_not_after_the_user_has_answered() {
 fn a_check_in_front_of_dblock_is_never_sent_under_the_lock() {
     let table = "
         if ./check; then RUN x; fi                 =>
-        if ! ./standby >/dev/null; then RUN x; fi  =>
+        cd /srv && if ! ./standby; then RUN x; fi  =>
         if sh -c 'ip a | grep -q v'; then RUN x; fi =>
-        ./check && RUN x                           => leave any check of the host in front
-        ./check || exit 0; RUN x                   => leave any check of the host in front
-        if ./check; then RUN x | gzip; fi          => leave any check of the host in front";
+        if ip a | grep -q v; then RUN x; fi        => unless a part of it checks the host
+        ./check && RUN x                           => unless a part of it checks the host
+        ./check || exit 0; RUN x                   => unless a part of it checks the host
+        if ./check; then RUN x | gzip; fi          => unless a part of it checks the host";
     for (command, words) in cases(table) {
         let text = format!("0 2 * * * {command}");
         let table = Table::read(&text, None, &FakeHost).expect(&text);

@@ -134,7 +134,14 @@ fn the_entry_to_write_instead_passes_all_checks_and_can_be_undone() {
         );
         let (on_checks, others) = advice_by_subject(&entry);
         assert_eq!(others, [], "{entry}");
-        assert_eq!(on_checks, advice_by_subject(&text).0, "{entry}");
+        // Behind `pipefail`, that advice takes the place of the doubt about a test.
+        let had_doubt = warnings_before
+            .iter()
+            .any(|it| it.text.contains("test of its own"));
+        assert!(
+            had_doubt || on_checks == advice_by_subject(&text).0,
+            "{entry}"
+        );
         assert_eq!(converted(&entry, None).expect(&entry).text, entry);
         let undone = undo(&table).expect(&entry).text;
         assert!(!undone.contains("dblock run"), "{undone}");

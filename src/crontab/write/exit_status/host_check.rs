@@ -6,20 +6,21 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::dry_run::{PROGRAMS_MAX, Skip, failure_fails_script, skips};
+use super::exit::TESTS;
 use super::main_program::{and_ors_at_any_depth, innermost_pipelines};
-use super::names::first_program;
+use super::names::likeliest_job;
 use super::script::tokens_of_script;
-use super::variables::{assigned_name, is_of_name, uses_variable};
+use super::variables::{assigned_name, is_of_name};
 use super::work::{does_work, role_without_condition, words};
 use crate::crontab::judge::roles::{Role, asks_for_role};
 use crate::crontab::read::errexit::mark_errexit;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{
-    DEPTH_MAX, ShellStep, all_steps, indirect_shell_call, is_among, shell_call,
+    DEPTH_MAX, ShellStep, all_steps, assigned_command, indirect_shell_call, is_among, shell_call,
 };
-use crate::crontab::read::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
+use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind, Pipeline, span_of};
 
-/// Returns the name of the program that seems to be such a check in a command.
+/// Returns the name of what seems to be such a check in a command.
 pub(in crate::crontab) fn host_check(command: &[ShellToken]) -> Option<String> {
     find(command, false, 0)
 }
@@ -33,7 +34,7 @@ fn find(tokens: &[ShellToken], has_errexit: bool, depth: usize) -> Option<String
         pipelines: innermost_pipelines(&script),
     };
     if let Some(check) = search.first_check() {
-        return Some(first_program(check.tokens));
+        return Some(name(check));
     }
     let commands = search.pipelines.iter().flat_map(|it| &it.commands);
     commands
@@ -54,65 +55,87 @@ struct Search<'a, 't> {
 
 impl<'a, 't> Search<'a, 't> {
     fn first_check(&self) -> Option<&'a Pipeline<'t>> {
-        let candidates = self.pipelines.iter().copied().filter(|it| can_fail(it));
+        let candidates = self.pipelines.iter().copied().filter(|it| may_be_check(it));
         candidates
             .take(PROGRAMS_MAX)
-            .filter(|it| self.may_depend_on_host(it) && !self.is_in_loop(it))
+            .filter(|it| !self.is_same_on_each_host(it) && !self.is_in_loop(it))
             .find(|check| {
                 let skips = skips(self.script, check.tokens);
                 skips.iter().any(|skip| self.uses_up_run(check, skip))
             })
     }
 
-    /// A test of the date does not, nor does one of a status or a flag that the script has set.
-    fn may_depend_on_host(&self, check: &Pipeline<'_>) -> bool {
-        let is_own_value = |word: &&ShellToken| !word.has_substitution() || is_status_or_date(word);
-        let own_values = self.tokens.iter().filter(is_own_value);
+    /// Returns whether a check only looks at the date, or at a status or a flag that the script has set.
+    fn is_same_on_each_host(&self, check: &Pipeline<'_>) -> bool {
+        if !is_comparison(check) {
+            return is_status_or_date(&check.tokens[0]);
+        }
         // A path is the same on each host, but its file is not.
-        let mut names = (own_values.filter(|it| !it.text.contains('/'))).filter_map(assigned_name);
-        rank(check) > Role::Incidental
-            || !(check.tokens.iter().any(is_status_or_date)
-                || names.any(|name| check.tokens.iter().any(|it| uses_variable(it, name))))
+        let is_flag = |word: &ShellToken| !word.has_substitution() && !word.text.contains('/');
+        let own_values = self
+            .tokens
+            .iter()
+            .filter(|it| is_flag(it) || is_status_or_date(it));
+        let names = BTreeSet::from_iter(own_values.filter_map(assigned_name));
+        let is_own_variable =
+            |word: &ShellToken| names.contains(word.text.trim_matches(['$', '{', '}']));
+        let values = Vec::from_iter(check.tokens.iter().filter(|it| it.has_substitution()));
+        !values.is_empty()
+            && values
+                .iter()
+                .all(|it| is_status_or_date(it) || is_own_variable(it))
     }
 
     /// There a check picks the items to work on, or waits for something.
     fn is_in_loop(&self, check: &Pipeline<'_>) -> bool {
-        let lists = and_ors_at_any_depth(self.script).into_iter();
-        let mut commands = lists
-            .flat_map(|it| &it.pipelines)
-            .flat_map(|it| &it.commands);
-        commands.any(|command| {
-            is_among("for until while", &command.tokens[0].text)
-                && span_of(command.tokens).contains(&start(check))
+        (self.commands_around(check)).any(|it| is_among("for until while", &it.tokens[0].text))
+    }
+
+    fn is_condition(&self, check: &Pipeline<'_>) -> bool {
+        self.commands_around(check).any(|command| {
+            matches!(&command.kind, CommandKind::Compound(branches)
+                if branches.iter().any(|it| span_of(it.header).contains(&start(check))))
         })
     }
 
+    fn commands_around(&self, check: &Pipeline<'_>) -> impl Iterator<Item = &'a Command<'t>> {
+        let lists = and_ors_at_any_depth(self.script).into_iter();
+        let commands = lists
+            .flat_map(|it| &it.pipelines)
+            .flat_map(|it| &it.commands);
+        commands.filter(|it| span_of(it.tokens).contains(&start(check)))
+    }
+
     fn uses_up_run(&self, check: &Pipeline<'_>, skip: &Skip) -> bool {
-        let Some(job) = self.likeliest_job(&skip.left_out, check) else {
+        let Some(job) = self.main_work(&skip.left_out, check) else {
             return false;
         };
         // Even if a standby records a failure, that takes one of the job's tries.
         if all_steps(check.tokens).iter().any(asks_for_role) {
             return true;
         }
+        let is_mere_test = rank(check) == Role::Incidental;
         // As in `JOB || exit; [ -f FILE ] || exit 0; rm FILE`.
-        let job_runs_anyway =
-            (self.likeliest_job(&skip.common, check)).is_some_and(|it| rank(it) > rank(job));
-        if !skip.succeeds || job_runs_anyway {
+        let only_skips_clean_up = is_mere_test
+            && (self.main_work(&skip.common, check)).is_some_and(|it| rank(it) > rank(job));
+        if !skip.succeeds || only_skips_clean_up {
             return false;
         }
         let exits_before_job =
             (self.starting_at(&skip.added)).any(|it| it.is_only("exit") && start(it) < start(job));
-        // In `JOB || HANDLER` and `if JOB; then PING; fi`, the first program is the job.
-        let is_reaction = rank(check) > Role::Incidental
-            && !check.is_negated
-            && (!skip.is_after_failure || rank(job) == Role::Ping);
-        // With `A && B || true`, the user has declared that no failure counts.
-        exits_before_job || (!is_reaction && failure_fails_script(self.script, job.tokens))
+        if exits_before_job || check.has_test() {
+            return true;
+        }
+        if self.is_condition(check) {
+            // In `if JOB; then PING; fi`, the condition is the job.
+            return all_steps(job.tokens).iter().any(does_work);
+        }
+        // As in `! CHECK || JOB`, but not in `JOB || HANDLER` or `cd DIR && JOB || true`.
+        skip.is_after_failure && failure_fails_script(self.script, job.tokens)
     }
 
     /// Returns the first of the likeliest jobs among some pipelines, other than the check itself.
-    fn likeliest_job(
+    fn main_work(
         &self,
         starts: &BTreeSet<usize>,
         check: &Pipeline<'_>,
@@ -136,16 +159,36 @@ fn start(pipeline: &Pipeline<'_>) -> usize {
     span_of(pipeline.tokens).start
 }
 
-fn can_fail(pipeline: &Pipeline<'_>) -> bool {
-    let is_setting = |word: &ShellToken| word.is_assignment() && !word.has_substitution();
-    !pipeline.tokens.iter().all(is_setting)
-        && !pipeline.is_only(": echo exit export printf set sleep trap true umask")
+fn name(check: &Pipeline<'_>) -> String {
+    if is_comparison(check) {
+        "a test".to_owned()
+    } else {
+        likeliest_job(check.tokens)
+    }
+}
+
+fn may_be_check(pipeline: &Pipeline<'_>) -> bool {
+    match &all_steps(pipeline.tokens)[..] {
+        // As in `role=$(CHECK) || exit 0`, but not in `flock -n 9 || exit 0`.
+        [] => pipeline
+            .tokens
+            .iter()
+            .any(|it| assigned_command(it).is_some()),
+        [step] => !step.is_one_of(": echo exit export printf set sleep trap true umask"),
+        _ => true,
+    }
+}
+
+fn is_comparison(pipeline: &Pipeline<'_>) -> bool {
+    // An `&&` splits `[[ … ]]`, and its second part looks like a program.
+    pipeline.is_only(TESTS)
+        || pipeline.is_only("expr")
+        || pipeline.tokens.iter().any(|word| word.text == "]]")
 }
 
 /// Returns the highest role among the steps of a pipeline that may be a job. A test has none of those.
 fn rank(pipeline: &Pipeline<'_>) -> Role {
-    // An `&&` splits `[[ … ]]`, and its second part looks like a program.
-    if pipeline.tokens.iter().any(|word| word.text == "]]") {
+    if is_comparison(pipeline) {
         return Role::Incidental;
     }
     let may_be_job = |it: &ShellStep| does_work(it) || role_without_condition(it) == Role::Ping;
@@ -154,8 +197,15 @@ fn rank(pipeline: &Pipeline<'_>) -> Role {
 }
 
 fn is_status_or_date(word: &ShellToken) -> bool {
-    let mut parts = word.text.split(|letter| !is_of_name(letter));
     // In `/data/$(date +%F)`, the date only names a file.
-    let is_date = !word.text.starts_with('/') && parts.any(|part| part == "date");
-    is_date || word.file_name() == "date" || word.text.contains("$?")
+    let asks_date = word
+        .text
+        .split_once(['(', '`'])
+        .is_some_and(|(before, command)| {
+            !before.contains('/')
+                && command
+                    .split(|letter| !is_of_name(letter))
+                    .any(|it| it == "date")
+        });
+    asks_date || word.file_name() == "date" || word.text.contains("$?")
 }

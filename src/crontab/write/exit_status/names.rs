@@ -29,7 +29,7 @@ pub(super) fn main_program(command: &Command<'_>) -> String {
 }
 
 /// Returns JOB for `sh -c 'cd DIR && JOB'` and for `if JOB; then curl URL; fi`.
-fn likeliest_job(tokens: &[ShellToken]) -> String {
+pub(super) fn likeliest_job(tokens: &[ShellToken]) -> String {
     let rank = |step: &&ShellStep| (does_work(step), role_without_condition(step));
     // Of equal ones, `max_by_key` takes the last.
     name_of(all_steps(tokens).iter().rev().max_by_key(rank))

@@ -4,7 +4,8 @@ use crate::crontab::read::shell::ShellToken;
 
 pub(super) fn assigned_name(word: &ShellToken) -> Option<&str> {
     let (name, _) = word.text.split_once('=')?;
-    word.is_assignment().then_some(name)
+    // The `=` of a comparison has none.
+    (word.is_assignment() && !name.is_empty()).then_some(name)
 }
 
 /// Returns whether a word is `NAME=$?`.
