@@ -217,16 +217,17 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
             });
         }
     }
-    if proposal.placement == Placement::OneHost
-        && let Some(check) = host_check(&job.tokens)
-    {
+    let leads_to_lock = proposal.placement == Placement::OneHost || proposal.line_instead.is_some();
+    if leads_to_lock && let Some(check) = host_check(&job.tokens) {
         if doubts.is_empty() {
             proposal.reasons.clear();
         }
-        proposal.reasons.extend([
-            format!("but {}", describe_host_check(&check)),
+        let warning = [
+            format!("warning: {}", describe_host_check(&check)),
             format!("{IF_IT_PICKS_ONE_HOST}, leave the entry to every host"),
-        ]);
+        ];
+        // In front, because the last reason may introduce the line to write instead.
+        proposal.reasons.splice(..0, warning);
     }
     if let Some(former) = former {
         proposal.reasons.insert(0, remedies::of_new_key(&former));

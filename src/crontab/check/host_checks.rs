@@ -28,7 +28,8 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
     let finding = describe_host_check(&host_check(locked.command)?);
     Some(job.note(format!(
         "{finding}; {IF_IT_PICKS_ONE_HOST}, write the entry without dblock, put '# dblock: skip' \
-         above it in place of any other such comment, and retire its key if it has been in use"
+         above it in place of any other such comment, and retire its key if it has been in use; \
+         otherwise see CHECKS OF THE HOST in 'man dblock-crontab'"
     )))
 }
 

@@ -25,6 +25,21 @@ fn installed(text: &str, answer: Option<Placement>) -> String {
 }
 
 #[test]
+fn the_advice_to_edit_an_entry_also_names_the_comment_that_keeps_it_unlocked() {
+    for text in [
+        "@daily /opt/is-primary && report\n",
+        "@daily report $(hostname)\n",
+    ] {
+        assert!(
+            installed(text, None).starts_with("# dblock: skip"),
+            "{text}"
+        );
+        let reasons = proposals(text).remove(0).reasons.concat();
+        assert!(reasons.contains("remove any '# dblock: skip'"), "{reasons}");
+    }
+}
+
+#[test]
 fn each_kind_of_line_has_its_proposal_and_its_reason() {
     let table = r#"
         @daily /opt/report.sh --config a --log b               => OneHost nothing in the line
@@ -66,6 +81,7 @@ fn each_kind_of_line_has_its_proposal_and_its_reason() {
         * * * * * cd /srv && php artisan schedule:run          => Unchanged dispatcher
         * * * * * php bin/magento cron:run | grep -v Ran       => Unchanged dispatcher
         #Ansible: report\n@daily report                        => Unchanged Ansible writes
+        #Ansible: r\n@daily ./check || exit 0; report          => Unchanged use up the run
         # Puppet Name: r\nA=1\n@daily report                   => Unchanged Puppet writes
         # Begin Whenever generated tasks\n@daily report        => Unchanged whenever writes
         # Begin Whenever\n# End Whenever\n@daily report        => OneHost nothing in the line

@@ -6,6 +6,9 @@ use crate::crontab::judge::doubts::Doubt;
 const ACCEPT_FILTER: &str = "--success-exit 1";
 const ALLOW_OVERLAP: &str = "--leftovers leave";
 const UNSEEN_FAILURES: &str = "dblock then no longer sees its failures";
+/// `--install` marks an entry that it leaves unchanged. Edited below that comment, it would run on every host.
+const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' above it, and convert again";
+const TAKE_OUT_OF_LOCK: &str = "put '# dblock: skip' above it, and convert again";
 
 /// Where a job should run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +46,8 @@ pub(in crate::crontab) fn options(doubts: &[Doubt]) -> String {
 pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
     match doubt {
         Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
-        Doubt::NamesHost => "to run it on one host, take the name out; other hosts may not see it as theirs, so give them the same answer".to_owned(),
-        Doubt::OwnTest => "to let dblock choose the host, take the test out".to_owned(),
+        Doubt::NamesHost => format!("to run it on one host, take the name out, {CONVERT_AFTER_EDIT}; other hosts may not see it as theirs, so give them the same answer"),
+        Doubt::OwnTest => format!("if any host can do the job, let dblock choose the host: take the test out, {CONVERT_AFTER_EDIT}"),
         Doubt::TestOfResult => "if it is the job, have it locked with '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
         Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and lets it overlap; {UNSEEN_FAILURES}"),
         Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
@@ -97,9 +100,11 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
             "let the line be written with dblock in it, and with a key of your own".to_owned()
         }
-        Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult => {
-            "if each host has to run it, put '# dblock: skip' above it, and convert again"
-                .to_owned()
+        Doubt::ProbablyHostLocal(_) => format!("if each host has to run it, {TAKE_OUT_OF_LOCK}"),
+        Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult => {
+            format!(
+                "if it already picks one host, or if each host has to run it, {TAKE_OUT_OF_LOCK}"
+            )
         }
     }
 }

@@ -64,7 +64,7 @@ fn a_request_for_the_role_of_the_host_is_pointed_out_with_any_status() {
         curl -f db:8008/leader?lag=1 && curl -f u/run    => curl seems to decide
         wget -qO- u/is_master/ || exit; JOB              => wget seems to decide
         set -e; curl -f u/primary; JOB                   => curl seems to decide
-        curl -f u/isLeader | jq -e . && JOB              => curl seems to decide
+        curl -f u/isLeader | jq -e . && JOB              => jq seems to decide
         bash -o pipefail -c 'curl -f u/primary && JOB | ts' => curl seems to decide
         curl u/master-backup/start && JOB                =>
         curl -f https://primary && JOB                   =>
