@@ -10,26 +10,29 @@ use crate::crontab::read::locked::Locked;
 use crate::crontab::read::naming::looks_generated;
 use crate::crontab::write::exit_status::host_check;
 
-/// Otherwise the job would run several times without the lock.
+/// The condition under which the job runs only once without the lock.
 pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
     "if that is only a check, and already picks one host";
 
-/// With these, the success of one host makes the others skip the job.
-const OPTIONS_FOR_ONE_RUN: [&str; 3] = ["every", "once", "once-per"];
+const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
 
 pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
     let locked = Locked::of(job)?;
-    let runs_once = OPTIONS_FOR_ONE_RUN
-        .iter()
-        .any(|it| locked.option(it).is_some());
-    if !runs_once || is_covered_by_doubt(job, &locked, named) {
+    let every = locked.value("every");
+    let runs_once = locked.option("once").is_some() || locked.option("once-per").is_some();
+    // Without these options, the success of one host keeps no other from running the job.
+    if (every.is_none() && !runs_once) || is_covered_by_doubt(job, &locked, named) {
         return None;
     }
     let finding = describe_host_check(&host_check(locked.command)?);
+    // Without dblock, such an entry might run its job more often.
+    if runs_once || every != Some(&*job.fields) {
+        return Some(job.note(format!("{finding}; {SEE_MANUAL}")));
+    }
     Some(job.note(format!(
         "{finding}; {IF_IT_PICKS_ONE_HOST}, write the entry without dblock, put '# dblock: skip' \
          above it in place of any other such comment, and retire its key if it has been in use; \
-         otherwise see CHECKS OF THE HOST in 'man dblock-crontab'"
+         otherwise {SEE_MANUAL}"
     )))
 }
 

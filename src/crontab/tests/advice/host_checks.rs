@@ -48,6 +48,8 @@ fn a_check_that_skips_the_job_with_status_0_is_pointed_out() {
         if ./standby; then :; else JOB; fi               => standby seems to decide
         test -f /active && JOB || true                   => a test seems to decide
         if JOB; then /opt/upload; fi                     => if that is only a check
+        ./check; case $? in 0) JOB;; esac                => check seems to decide
+        case $(hostname) in db1) JOB;; esac              => a 'case' seems to decide
         cd /srv || exit 0; JOB                           => cd seems to decide
         [ -f /etc/standby ] || JOB                       => a test seems to decide
         f=/etc/active; [ -f $f ] || exit 0; JOB          => a test seems to decide
@@ -78,6 +80,12 @@ fn a_request_for_the_role_of_the_host_is_pointed_out_with_any_status() {
 #[test]
 fn other_conditions_are_not_taken_for_checks_of_the_host() {
     let table = r"
+        cd /srv && JOB                                   =>
+        set -e; cd /srv && JOB; echo done                =>
+        sleep 5; JOB                                     =>
+        bash -o pipefail -c 'JOB | gzip >f'              =>
+        JOB; s=$?; case $s in 0) /opt/b;; esac; exit $s  =>
+        case $(date +\%u) in 7) JOB;; esac               =>
         cd /srv && JOB || true                           =>
         cd /srv && JOB || exit 0                         =>
         /opt/pre || exit; JOB                            =>
@@ -115,6 +123,15 @@ fn a_check_is_pointed_out_once_and_not_after_the_user_has_answered() {
         let table = Table::read(&text, None, &FakeHost).expect(&text);
         assert_eq!(review(&table, &FakeHost), [], "{text}");
         assert_one_note(&notes_on_checks(&text), "without dblock", &text);
+    }
+}
+
+#[test]
+fn an_entry_that_would_run_more_often_without_dblock_is_not_advised_to_drop_it() {
+    for options in ["--once", "--once-per 1d", "--every 02:00 --grace 6h"] {
+        let text =
+            format!("0 * * * * dblock run -k k {options} -- sh -c './check || exit 0; ./job'");
+        assert_one_note(&notes_on_checks(&text), "use up the run; see CHECKS", &text);
     }
 }
 

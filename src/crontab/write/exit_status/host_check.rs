@@ -36,6 +36,9 @@ fn find(tokens: &[ShellToken], has_errexit: bool, depth: usize) -> Option<String
     if let Some(check) = search.first_check() {
         return Some(name(check));
     }
+    if search.has_case_before_work() {
+        return Some("a 'case'".to_owned());
+    }
     let commands = search.pipelines.iter().flat_map(|it| &it.commands);
     commands
         .filter(|it| matches!(it.kind, CommandKind::Simple))
@@ -65,11 +68,29 @@ impl<'a, 't> Search<'a, 't> {
             })
     }
 
-    /// Returns whether a check only looks at the date, or at a status or a flag that the script has set.
+    /// As in `case $(hostname) in db1) JOB;; esac`, which has no program that a dry run could let fail.
+    fn has_case_before_work(&self) -> bool {
+        let mut outermost = self.script.iter().flat_map(|it| &it.pipelines);
+        outermost
+            .find(|it| it.tokens[0].text == "case")
+            .is_some_and(|case| {
+                let mut later = self.pipelines.iter().filter(|it| start(it) > start(case));
+                let subject = case.tokens.get(1..2).unwrap_or_default();
+                !self.have_same_values_on_each_host(subject)
+                    && later.any(|it| rank(it) > Role::Incidental)
+            })
+    }
+
     fn is_same_on_each_host(&self, check: &Pipeline<'_>) -> bool {
-        if !is_comparison(check) {
-            return is_status_or_date(&check.tokens[0]);
+        if is_comparison(check) {
+            self.have_same_values_on_each_host(check.tokens)
+        } else {
+            is_status_or_date(&check.tokens[0])
         }
+    }
+
+    /// Returns whether these words only look at the date, or at a status or a flag that the script has set.
+    fn have_same_values_on_each_host(&self, words: &[ShellToken]) -> bool {
         // A path is the same on each host, but its file is not.
         let is_flag = |word: &ShellToken| !word.has_substitution() && !word.text.contains('/');
         let own_values = self
@@ -79,7 +100,7 @@ impl<'a, 't> Search<'a, 't> {
         let names = BTreeSet::from_iter(own_values.filter_map(assigned_name));
         let is_own_variable =
             |word: &ShellToken| names.contains(word.text.trim_matches(['$', '{', '}']));
-        let values = Vec::from_iter(check.tokens.iter().filter(|it| it.has_substitution()));
+        let values = Vec::from_iter(words.iter().filter(|it| it.has_substitution()));
         !values.is_empty()
             && values
                 .iter()
@@ -114,9 +135,9 @@ impl<'a, 't> Search<'a, 't> {
         if all_steps(check.tokens).iter().any(asks_for_role) {
             return true;
         }
-        let is_mere_test = rank(check) == Role::Incidental;
+        let is_incidental = rank(check) == Role::Incidental;
         // As in `JOB || exit; [ -f FILE ] || exit 0; rm FILE`.
-        let only_skips_clean_up = is_mere_test
+        let only_skips_clean_up = is_incidental
             && (self.main_work(&skip.common, check)).is_some_and(|it| rank(it) > rank(job));
         if !skip.succeeds || only_skips_clean_up {
             return false;
@@ -130,8 +151,8 @@ impl<'a, 't> Search<'a, 't> {
             // In `if JOB; then PING; fi`, the condition is the job.
             return all_steps(job.tokens).iter().any(does_work);
         }
-        // As in `! CHECK || JOB`, but not in `JOB || HANDLER` or `cd DIR && JOB || true`.
-        skip.is_after_failure && failure_fails_script(self.script, job.tokens)
+        // As in `! CHECK || JOB`, but not in `cd DIR && JOB`, `JOB || HANDLER` or `JOB && JOB2 || true`.
+        !is_incidental && skip.is_after_failure && failure_fails_script(self.script, job.tokens)
     }
 
     /// Returns the first of the likeliest jobs among some pipelines, other than the check itself.
