@@ -17,6 +17,7 @@ use nix::unistd::mkfifo;
 
 use super::contract::request;
 use crate::support::database::Database;
+use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, soak, wait};
@@ -88,29 +89,34 @@ fn a_thousand_jobs(server: &Server, together: usize, length: Duration) -> (Login
     mkfifo(&path, Mode::S_IRWXU).expect("a pipe");
     let gate = File::options().read(true).write(true).open(&path);
     let gate = gate.expect("the pipe opens");
-    let await_renewals = |leases: usize, renewals: u64| {
+    let await_renewals = |jobs: &[Running], renewals: u64| {
         let name = store.database().name();
         let count = format!("SELECT COUNT(*) FROM {name}.dblock_lock WHERE renewals >= {renewals}");
         let limit = 3 * length + Duration::from_secs(60);
         wait::within(limit, "all leases to be renewed so often", || {
+            // A job that has given up says why, which a count of leases does not.
+            jobs.iter().for_each(Running::assert_running);
             let rows = server.try_query(&count);
             let rows = rows.map_err(|error| error.to_string())?;
-            wait::check(rows == [[leases.to_string()]], format!("{rows:?}"))
+            wait::check(rows == [[jobs.len().to_string()]], format!("{rows:?}"))
         });
     };
     let mut jobs = Vec::new();
     let starting = beside_an_application(server, "the jobs started", || {
         for number in 1..=1000 {
             let run = store.run(&format!("job-{number}"));
+            // Here the server shares its processors with all the jobs, and on a small machine their
+            // starts take longer than the default timeout.
+            let run = run.args(["--connect-timeout", "1m"]);
             jobs.push(run.args(["--ttl", "30s", "--", "cat"]).arg(&path).start());
             if number % together == 0 {
-                await_renewals(number, 0);
+                await_renewals(&jobs, 0);
             }
         }
     });
     let running = beside_an_application(server, "the jobs ran and ended", || {
         // After a renewal, each job has had the time to open the pipe.
-        await_renewals(1000, (length.as_secs() / 10).max(1));
+        await_renewals(&jobs, (length.as_secs() / 10).max(1));
         drop(gate);
         for job in jobs {
             job.wait().code(0).quiet();
