@@ -350,7 +350,9 @@ fn a_signal_inside_a_database_call() {
     // dblock's request may be executed now, although no client waits for it any more.
     wait_until_nothing_is_asked(database);
     assert!(!marker.exists(), "the job was started");
-    store.assert_free("k");
+    // dblock has one second to log in again and cancel the request.
+    let rows = store.rows("k");
+    assert_in_time!(rows.is_empty(), "the request was not cancelled: {rows:?}");
 }
 
 #[test]
