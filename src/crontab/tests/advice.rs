@@ -13,14 +13,33 @@ use super::*;
 
 const START: &str = "0 2 * * * dblock run --every '0 2 * * *' --key ";
 
-/// Returns the advice on checks that may choose the host, and all other advice. An entry can deserve both.
-fn advice_by_subject(text: &str) -> (Vec<Advice>, Vec<Advice>) {
-    let all = advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost);
-    (all.into_iter()).partition(|it| it.note.text.contains("decide whether the job runs"))
+fn advice_for(text: &str) -> Vec<Advice> {
+    advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
 }
 
-fn advice_for(text: &str) -> Vec<Advice> {
-    advice_by_subject(text).1
+fn is_on_host_check(advice: &Advice) -> bool {
+    advice.note.text.contains("decide whether the job runs")
+}
+
+/// Takes the ending `[host check]` off a row, and returns whether it was there. Such a command also
+/// gets the advice on a check that may choose the host.
+fn split_host_check(expected: &str) -> (&str, bool) {
+    match expected.strip_suffix("[host check]") {
+        Some(rest) => (rest.trim_end(), true),
+        None => (expected, false),
+    }
+}
+
+/// Returns the advice on everything but a check of the host, after asserting whether there is one.
+#[track_caller]
+fn advice_besides_host_check(text: &str, has_host_check: bool) -> Vec<Advice> {
+    let (on_checks, others): (Vec<_>, _) = advice_for(text).into_iter().partition(is_on_host_check);
+    assert_eq!(
+        on_checks.len(),
+        usize::from(has_host_check),
+        "host checks in {text}"
+    );
+    others
 }
 
 /// Returns the converted crontab with one nightly command, in which JOB is a script of the user's.
@@ -31,14 +50,16 @@ fn converted_entry(command: &str) -> String {
 
 /// Each row has a command, and words of its remark if it is to have one.
 fn assert_remarks(table: &'static str) {
-    for (command, words) in cases(table) {
+    for (command, expected) in cases(table) {
+        let (words, has_host_check) = split_host_check(expected);
         // The comment has host-local jobs converted too.
         let text = format!(
             "# dblock: --tries 1\n0 2 * * * {}",
             command.replace("JOB", "/opt/job")
         );
         let text = converted(&text, Some(Format::User)).expect(&text).text;
-        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        let advice = advice_besides_host_check(&text, has_host_check);
+        let notes = Vec::from_iter(advice.into_iter().map(|it| it.note));
         assert_one_note(&notes, words, &text);
     }
 }

@@ -3,7 +3,8 @@
 use super::*;
 
 fn notes_on_checks(text: &str) -> Vec<LineNote> {
-    Vec::from_iter(advice_by_subject(text).0.into_iter().map(|it| it.note))
+    let on_checks = advice_for(text).into_iter().filter(is_on_host_check);
+    Vec::from_iter(on_checks.map(|it| it.note))
 }
 
 /// Each row has a command, and words of its advice if it is to have any.
@@ -36,6 +37,9 @@ fn a_check_that_skips_the_job_with_status_0_is_pointed_out() {
         (./check || exit 0; JOB) 2>&1 | logger           => check seems to decide
         flock /l -c './check || exit 0; JOB'             => check seems to decide
         docker exec db sh -c './check || exit 0; JOB'    => check seems to decide
+        curl -f u || exit 0; JOB                         => curl seems to decide
+        curl -f u || { echo standby; exit 0; }; JOB      => curl seems to decide
+        curl -f u/replica && exit 0; JOB                 => curl seems to decide
         curl -f u || { date | logger; exit 0; }; JOB     => curl seems to decide
         if ./check; then JOB || true; fi                 => check seems to decide
         if ./check; then JOB; echo done; fi              => check seems to decide

@@ -10,7 +10,7 @@ const REPLACEMENTS: &str = r#"
     { JOB; echo done; } | logger       => -- bash -o pipefail -c '{ JOB; s=$?; echo done; exit $s; } | logger'
     curl -f https://a/x | /opt/import  => -- bash -o pipefail -c 'curl -f https://a/x | /opt/import'
     curl -f http://localhost/x | tee /var/log/x => -- bash -o pipefail -c 'curl -f http://localhost/x | tee /var/log/x'
-    if [ -d a ]; then JOB; fi | ts     => -- bash -o pipefail -c 'if [ -d a ]; then JOB; fi | ts'
+    if [ -d a ]; then JOB; fi | ts     => -- bash -o pipefail -c 'if [ -d a ]; then JOB; fi | ts' [host check]
     JOB | while read l; do logger $l; done => -- bash -o pipefail -c 'JOB | while read l; do logger $l; done'
     logger go; (JOB; curl u/$?)        => -- /bin/sh -c 'logger go; (JOB; s=$?; curl u/$s; exit $s)'
     nice bash -c 'JOB | logger'        => -- nice bash -o pipefail -c 'JOB | logger'
@@ -63,10 +63,10 @@ const REPLACEMENTS: &str = r#"
     JOB && curl https://a || curl https://b => -- /bin/sh -c 'JOB && { curl https://a || true; } || { s=$?; curl https://b; exit $s; }'
     [ $(date +\%u) = 7 ] && JOB && curl https://a => -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { JOB && { curl https://a || true; }; }'
     JOB -pvR -p8080:80 -p/srv | ts        => -- bash -o pipefail -c 'JOB -pvR -p8080:80 -p/srv | ts'
-    /opt/check || exit 0; JOB | ts     => -- bash -o pipefail -c '/opt/check || exit 0; JOB | ts'
-    /opt/check || exit 0; JOB &        => -- /bin/sh -c '/opt/check || exit 0; JOB'
+    /opt/check || exit 0; JOB | ts     => -- bash -o pipefail -c '/opt/check || exit 0; JOB | ts' [host check]
+    /opt/check || exit 0; JOB &        => -- /bin/sh -c '/opt/check || exit 0; JOB' [host check]
     /opt/pre || exit 1; JOB; curl u/$? => -- /bin/sh -c '/opt/pre || exit 1; JOB; s=$?; curl u/$s; exit $s'
-    /opt/pre || exit 0; JOB && curl u  => -- /bin/sh -c '/opt/pre || exit 0; JOB && { curl u || true; }'
+    /opt/pre || exit 0; JOB && curl u  => -- /bin/sh -c '/opt/pre || exit 0; JOB && { curl u || true; }' [host check]
     /opt/pre && pg_dump db | psql b    => -- bash -o pipefail -c '/opt/pre && pg_dump db | psql b'
     /opt/pre; pg_dump db | psql b      => -- bash -o pipefail -c '/opt/pre; s=$?; pg_dump db | psql b || s=$?; exit $s'
     JOB; /opt/b && curl u/$?           => -- /bin/sh -c 'JOB; s=$?; /opt/b && { curl u/$? || true; } || s=$?; exit $s'
@@ -107,17 +107,21 @@ const REPLACEMENTS: &str = r#"
 #[test]
 fn the_entry_to_write_instead_keeps_the_key_and_the_status_of_the_job() {
     for (command, expected) in cases(REPLACEMENTS) {
+        let (expected, has_host_check) = split_host_check(expected);
         let text = converted_entry(&command);
         let key = text[START.len()..].split(' ').next().expect(&text);
         let expected = format!("{START}{key} {}", expected.replace("JOB", "/opt/job"));
-        let entries = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.entry));
+        let mut advice = advice_for(&text);
+        advice.retain(|it| !(has_host_check && is_on_host_check(it)));
+        let entries = Vec::from_iter(advice.into_iter().map(|it| it.entry));
         assert_eq!(entries, [Some(expected)], "{command}");
     }
 }
 
 #[test]
 fn the_entry_to_write_instead_passes_all_checks_and_can_be_undone() {
-    for (command, _) in cases(REPLACEMENTS) {
+    for (command, expected) in cases(REPLACEMENTS) {
+        let (_, has_host_check) = split_host_check(expected);
         let text = converted_entry(&command);
         let warnings_before = review(
             &Table::read(&text, None, &FakeHost).expect(&text),
@@ -132,14 +136,9 @@ fn the_entry_to_write_instead_passes_all_checks_and_can_be_undone() {
                 .all(|it| warnings_before.contains(it)),
             "{entry}"
         );
-        let (on_checks, others) = advice_by_subject(&entry);
-        assert_eq!(others, [], "{entry}");
-        // Behind `pipefail`, that advice takes the place of the doubt about a test.
-        let had_doubt = warnings_before
-            .iter()
-            .any(|it| it.text.contains("test of its own"));
-        assert!(
-            had_doubt || on_checks == advice_by_subject(&text).0,
+        assert_eq!(
+            advice_besides_host_check(&entry, has_host_check),
+            [],
             "{entry}"
         );
         assert_eq!(converted(&entry, None).expect(&entry).text, entry);
@@ -235,13 +234,13 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
 fn no_entry_fails_on_a_day_when_its_test_finds_nothing_to_do() {
     let table = r"
         [ $(date +\%d) = 01 ] && JOB &         => move the command into a script
-        { test -f a && JOB; } &                => move the command into a script
+        { test -f a && JOB; } &                => move the command into a script [host check]
         ([ $(date +\%d) = 01 ] && JOB) | ts    => move the command into a script
         [ $(date +\%d) = 01 ] && JOB | ts      => write instead
         [ -f a ] && JOB &>/dev/null            => move the command into a script
-        ! pgrep a && JOB &                     => move the command into a script
+        ! pgrep a && JOB &                     => move the command into a script [host check]
         [ $(date +\%d) = 01 ] && JOB &>log     => write instead
-        [ -f a ] || JOB &                      => write instead
+        [ -f a ] || JOB &                      => write instead [host check]
         JOB && test -s out &                   => write instead";
     assert_remarks(table);
 }

@@ -119,11 +119,16 @@ fn commands() -> Vec<String> {
     commands
 }
 
+fn advice_on_status(command: &str) -> Option<Advice> {
+    let advice = advice_for(&converted_entry(command));
+    advice.into_iter().rfind(|it| !is_on_host_check(it))
+}
+
 #[test]
 fn a_command_without_a_remark_and_an_entry_to_write_instead_tell_the_truth() {
     let mut new_entries = 0;
     for command in commands() {
-        let script = match advice_for(&converted_entry(&command)).pop() {
+        let script = match advice_on_status(&command) {
             None => command.clone(),
             Some(Advice { entry: None, .. }) => continue,
             Some(Advice {
@@ -157,7 +162,7 @@ fn an_entry_to_write_instead_hides_no_job_in_a_substitution_without_saying_so() 
     for first in lines(PLACES).map(|it| it.replace('@', "/opt/first")) {
         for second in lines(SUBSTITUTIONS).map(|it| it.replace('@', "/opt/second")) {
             for command in [format!("{first}; {second}"), format!("{second}; {first}")] {
-                let Some(advice) = advice_for(&converted_entry(&command)).pop() else {
+                let Some(advice) = advice_on_status(&command) else {
                     continue;
                 };
                 let Some(entry) = advice.entry else { continue };
@@ -185,7 +190,7 @@ fn an_entry_to_write_instead_never_starts_a_job_that_a_failed_check_skips() {
         for job in lines(PLACES).chain(["@; curl u/$?", "out=$(@)"]) {
             let command = check.replace('@', &job.replace('@', "/opt/second"));
             assert!(!run(&command, "wget").has_called("second"), "{command}");
-            let advice = advice_for(&converted_entry(&command)).pop();
+            let advice = advice_on_status(&command);
             let Some(entry) = advice.and_then(|it| it.entry) else {
                 continue;
             };

@@ -20,7 +20,7 @@ fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
         JOB | sed 10q                          => with pipefail, sed could
         f=$(ls | head -1) && JOB $f | logger   => with pipefail, head could
         JOB || /opt/page                       => is the job, keep
-        /opt/is-primary && JOB || echo standby => is the job, keep
+        /opt/is-primary && JOB || echo standby => is the job, keep [host check]
         pg_isready && JOB || echo standby      => is the job, keep
         (/opt/check && JOB) || echo standby    => is the job, keep
         flock /l -c 'a && JOB' || echo standby => is the job, keep
@@ -28,8 +28,8 @@ fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
         /opt/healthy || service app restart    => is the job, keep
         /opt/healthy || { echo down; reboot; } => is the job, keep
         rm -f old; rsync a b                   => is the job, keep
-        test -f x && JOB || echo skipped       => is the job, keep
-        test -f x && JOB; echo done            => is the job, keep
+        test -f x && JOB || echo skipped       => is the job, keep [host check]
+        test -f x && JOB; echo done            => is the job, keep [host check]
         bash -c 'JOB | ts; a ${PIPESTATUS[0]}' => into a script
         bash -c 'JOB | ts; exit $PIPESTATUS'   =>
         JOB && ls *.bak | xargs rm             => status of xargs, not of ls
@@ -38,26 +38,26 @@ fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
         JOB; { /opt/other; date; } >>log       => into a script
         JOB; exec /opt/other                   => into a script
         rsync --exclude={a,b} c d | logger     => into a script
-        ps ax | grep -q x && exit; JOB         =>
+        ps ax | grep -q x && exit; JOB         => [host check]
         JOB --host $HOSTNAME | logger          => into a script
         JOB || JOB || echo failed              => is the job, keep
         JOB || sleep 60 && JOB                 =>
         JOB && curl -F message=done https://a  => if curl is only a ping
         JOB && curl -F file=@/dump https://a   =>
         JOB; cd /srv || exit 1; /opt/other     => status of other, not of job
-        JOB; /opt/check || exit 0; /opt/other  => is the job, keep
+        JOB; /opt/check || exit 0; /opt/other  => is the job, keep [host check]
         JOB; /opt/other || exit 1              => status of other, not of job
         JOB; echo done; exit                   => status of echo, not of job
         JOB && exit 0; mail ops                => status of mail, not of job
-        (cd /srv || exit; JOB); echo done      => status of echo, not of job
+        (cd /srv || exit; JOB); echo done      => status of echo, not of job [host check]
         { cd /srv || exit; JOB; }; echo done   => status of echo, not of job
         JOB || (date; exit 1); echo done       => status of echo, not of job
         { JOB || exit 1; } >>log; echo done    =>
         JOB || { echo failed; exit; }          => if job fails, dblock sees the exit status of echo
         JOB || exit                            =>
-        case $H in a) JOB || echo no;; esac    => if job fails
+        case $H in a) JOB || echo no;; esac    => if job fails [host check]
         rm -f a && JOB || rm -f a              => if job fails
-        set -e; JOB && /opt/other; echo done   => status of echo, not of job
+        set -e; JOB && /opt/other; echo done   => status of echo, not of job [host check]
         set -e; cd /srv && JOB; echo done      =>
         docker stop a; tar cf b c; docker start a => of the last docker, not of the first
         rsync a b; rm c; rsync d e             => of the last rsync, not of the first
@@ -82,7 +82,7 @@ fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
         echo 'select 1' | mysql                =>
         yes | apt-get upgrade                  =>
         grep ERROR /log | mail ops             =>
-        pidof daemon || JOB                    =>
+        pidof daemon || JOB                    => [host check]
         JOB && /opt/other && echo done         =>
         JOB | gzip >a && aws s3 cp a b || echo no | mail ops => JOB || { s=$?
         JOB | gzip >a && aws s3 cp a b || { s=$?; echo no | mail ops; exit $s; } => write instead
@@ -95,7 +95,7 @@ fn the_remark_names_whose_status_a_pipe_or_a_list_has() {
 fn set_e_counts_only_where_the_shell_applies_it() {
     let table = "
         set -e; JOB; { curl u; echo done; }; date => status of curl too
-        set -e; if [ -d a ]; then JOB; curl u; fi; date => status of curl too
+        set -e; if [ -d a ]; then JOB; curl u; fi; date => status of curl too [host check]
         bash -ec 'for d in a b; do JOB $d; curl u; done; date' => status of curl too
         set -e; JOB; set +e; curl u; echo done =>
         set -e; JOB; curl u && echo sent; date =>
@@ -107,12 +107,12 @@ fn set_e_counts_only_where_the_shell_applies_it() {
         (set -e; JOB; date); echo done         => status of echo, not of job
         set -e; { JOB; date; } || exit 1       => status of date, not of job
         set -e; { JOB; date; } || echo failed  => into a script
-        set -e; { JOB && /opt/b; } >log; date  => status of date, not of job
+        set -e; { JOB && /opt/b; } >log; date  => status of date, not of job [host check]
         set -e; ( JOB && echo ok ); date       =>
         set -e; { JOB; date; } >log 2>&1; echo done =>
         set -e; JOB || { logger no; false; }; date =>
-        set -e; JOB && /opt/b; { curl u || true; } => not of job
-        set -e; if [ -d a ]; then JOB && /opt/b; fi; date => status of date, not of job
+        set -e; JOB && /opt/b; { curl u || true; } => not of job [host check]
+        set -e; if [ -d a ]; then JOB && /opt/b; fi; date => status of date, not of job [host check]
         set -e; JOB; /opt/b || echo failed     => if b fails
         set -e; JOB; rm -f a || echo failed    =>
         set -e; df | mail ops; JOB             =>
@@ -160,7 +160,7 @@ fn a_second_job_is_not_hidden_by_the_first_nor_by_the_advice_for_it() {
         /opt/b; JOB & wait $!; echo done       => job may be one of them
         /opt/b; JOB &                          => status of the shell, not of b
         { /opt/b; JOB & wait $!; date; } | ts  => job may be one of them
-        set -e; if [ -d a ]; then JOB || echo no; fi; /opt/b | ts => job may be one of them
+        set -e; if [ -d a ]; then JOB || echo no; fi; /opt/b | ts => job may be one of them [host check]
         rsync a b || exec logger failed        => rsync may be one of them
         docker stop a; tar cf b c; docker start a => whichever program is the job
         JOB; /opt/notify $?; echo done         => notify is only a ping or a message
@@ -232,29 +232,29 @@ fn a_test_of_the_status_is_pointed_out_unless_a_failure_still_counts() {
         if JOB; then curl u; else date; fi     => no such branch; then check again
         if JOB; then curl u; else curl v; fi   => if job fails, dblock sees the exit status of the 'if'
         if JOB; then logger ok; else exit 1; fi =>
-        if /opt/is-primary; then JOB; fi       =>
-        if JOB; then rm -f a; else echo no | mail ops; fi => 0 even if job fails
-        if /opt/check; then JOB; else logger standby; exit 0; fi =>
-        JOB; if [ $? != 0 ]; then mail ops; exit $?; fi; /opt/b => with $s in place of the next $?
+        if /opt/is-primary; then JOB; fi       => [host check]
+        if JOB; then rm -f a; else echo no | mail ops; fi => 0 even if job fails [host check]
+        if /opt/check; then JOB; else logger standby; exit 0; fi => [host check]
+        JOB; if [ $? != 0 ]; then mail ops; exit $?; fi; /opt/b => with $s in place of the next $? [host check]
         /opt/check && JOB || echo standby      => goes before the job, as CHECK || exit 0
-        curl -f u/primary && JOB || echo no    => only if all hosts get the same answer
+        curl -f u/primary && JOB || echo no    => only if all hosts get the same answer [host check]
         if ! JOB; then s=$?; exit $s; fi       => end the branch for its failure with exit 1
         JOB; /opt/other; curl u/$?             => into a script
         JOB; echo $?; exit $?                  => status of echo, not of job
         JOB; [ $? = 0 ] || exit 1; /opt/other  =>
         JOB || { mail ops; exit $?; }          => is the job, keep
-        if [ -d a ]; then JOB; curl u/$?; fi   => status of curl, not of job
-        if a; then :; else JOB && curl u; fi   => status of curl too
+        if [ -d a ]; then JOB; curl u/$?; fi   => status of curl, not of job [host check]
+        if a; then :; else JOB && curl u; fi   => status of curl too [host check]
         if restic backup a; then logger ok; else logger failed; fi => if restic fails
         JOB; /opt/other; [ $? -le 1 ]          => not of job
         if [ -d a ]; then JOB; else exit 1; fi; curl u/$? => status of curl, not of job
         JOB; [ $? = 0 ] && exit 0; mail ops    => status of mail, not of job
-        /opt/check; [ $? = 1 ] && exit 0; JOB  =>
+        /opt/check; [ $? = 1 ] && exit 0; JOB  => [host check]
         JOB; [ $? -le 1 ]                      =>
         if ! JOB; then mail ops; fi; date      => into a script
-        if ! /opt/check; then exit; fi; JOB    =>
+        if ! /opt/check; then exit; fi; JOB    => [host check]
         if ! JOB; then mail ops; fi; rm -f a   => if job fails
-        if [ -d a ]; then curl -O https://a/b; fi => give curl the option --fail
+        if [ -d a ]; then curl -O https://a/b; fi => give curl the option --fail [host check]
         if ! JOB; then mail ops || true; fi    => if job fails
         if ! JOB; then mail ops; fi; rm -f a; true =>
         if ! JOB; then mail ops; fi; (cd /tmp && rm -f a) || true => if job fails
@@ -315,7 +315,7 @@ fn a_status_in_a_variable_is_pointed_out_unless_the_shell_ends_with_it() {
         JOB; s=$?; if [ $s = 24 ]; then date; s=0; fi; exit $s =>
         JOB; s=$?; /opt/other || s=$?; exit $s =>
         JOB; [ $? = 0 ] || e=1; date; exit $e  =>
-        if [ -d a ]; then JOB || e=1; else date; e=0; fi; exit $e =>
+        if [ -d a ]; then JOB || e=1; else date; e=0; fi; exit $e => [host check]
         e=0; JOB; if [ $? != 0 ]; then mail ops; fi; /opt/b || e=1; exit $e => not of job
         JOB; s=$?; [ $s != 0 ] && mail ops; /opt/b; s=$?; exit $s => not of job
         JOB; s=$?; { /opt/b; s=$?; } >>log; exit $s => not of job
@@ -342,7 +342,7 @@ fn a_status_in_a_variable_is_pointed_out_unless_the_shell_ends_with_it() {
         JOB; s=$?; curl https://a/x.php || s=$?; exit $s => give curl the option --fail
         curl -f u/a; s=$?; curl u/b || s=$?; exit $s => give curl the option --fail
         JOB; s=$?; curl https://a/ping.php; exit $s =>
-        JOB; if [ $? -eq 0 ]; then /opt/b; rc=$?; else mail ops; fi; exit $rc => not of job
+        JOB; if [ $? -eq 0 ]; then /opt/b; rc=$?; else mail ops; fi; exit $rc => not of job [host check]
         rc=0; JOB && /opt/b; exit $rc          => 0 even if b fails
         rc=0; pg_dump >d && rsync d b:; exit $rc => 0 even if rsync fails
         cd /tmp; rc=$?; JOB; exit $rc          => 0 even if job fails
@@ -353,21 +353,21 @@ fn a_status_in_a_variable_is_pointed_out_unless_the_shell_ends_with_it() {
         rc=0; rsync a b || rc=1; rm -f a; exit $rc =>
         n=0; while [ $n -lt 5 ]; do JOB && break; n=$((n+1)); sleep 5; done; [ $n -lt 5 ] =>
         if /opt/check; then opt=--full; fi; JOB $opt =>
-        /opt/check && exit 0; JOB; rc=$?; logger done; exit $rc =>
-        if /opt/check; then exit 0; fi; JOB; s=$?; logger done; exit $s =>
-        rc=0; /opt/check && { JOB; rc=$?; }; logger done; exit $rc =>
-        if ! /opt/check; then exit; fi; curl -f https://a/cron.php =>
+        /opt/check && exit 0; JOB; rc=$?; logger done; exit $rc => [host check]
+        if /opt/check; then exit 0; fi; JOB; s=$?; logger done; exit $s => [host check]
+        rc=0; /opt/check && { JOB; rc=$?; }; logger done; exit $rc => [host check]
+        if ! /opt/check; then exit; fi; curl -f https://a/cron.php => [host check]
         rc=0; JOB; exit $rc                    => 0 even if job fails
         rc=0; rsync a b && rc=0; exit $rc      => 0 even if rsync fails
-        rc=0; JOB || { mail ops; exit $rc; }; /opt/b => 0 even if job fails
+        rc=0; JOB || { mail ops; exit $rc; }; /opt/b => 0 even if job fails [host check]
         rc=0; JOB && curl u; exit $rc          => 0 even if job fails
         JOB && exit 0; mail ops; rc=$?; exit $rc => not of job
         if ! JOB; then mail ops; exit; fi; date => 0 even if job fails
         if ! JOB; then e=1; fi; /opt/b; e=$?; exit $e => job fails
         if ! JOB; then false; fi; /opt/b; s=$?; exit $s => 0 even if job fails
         (if ! JOB; then exit 1; fi); date      => 0 even if job fails
-        e=0; if /opt/check; then JOB; e=$?; fi; exit $e =>
-        (/opt/check || exit 0; JOB)            =>
+        e=0; if /opt/check; then JOB; e=$?; fi; exit $e => [host check]
+        (/opt/check || exit 0; JOB)            => [host check]
         rc=0; JOB && rc=0; rm -f a; exit $rc   => not of job
         JOB && s=0; rm -f a; exit $s           => not of job
         JOB; s=$?; unset s; date; exit $s      => not of job
@@ -506,7 +506,7 @@ fn a_status_that_another_shell_or_a_sourced_file_loses_is_pointed_out() {
         ssh db "JOB || exit $?"                => replaces $? before the job runs
         ssh db "bash -o pipefail -c 'JOB | gzip'" =>
         JOB || ssh db "/opt/page $?"           => is the job, keep
-        ssh db 'ps ax | grep -q x || JOB'      => the shell that ssh starts
+        ssh db 'ps ax | grep -q x || JOB'      => the shell that ssh starts [host check]
         ssh db -p 22 'dump | gzip'             => status of gzip, not of dump
         docker run -v a:/etc/ssh i sh -c 'dump | gzip' => status of gzip, not of dump
         . ~/.profile; mail ops <report         =>
@@ -557,6 +557,6 @@ fn a_job_that_is_named_after_the_role_of_a_host_is_not_taken_for_a_test() {
         dump -h "$(/opt/find-primary)" | gzip >f   => a failure of find-primary may still count
         /opt/check-master && JOB || echo standby   => is the job, keep
         /opt/check-master && JOB; curl u/$?        => whichever program is the job
-        /opt/check-master || exit 0; JOB           =>"#;
+        /opt/check-master || exit 0; JOB           => [host check]"#;
     assert_remarks(table);
 }

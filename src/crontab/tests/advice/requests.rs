@@ -110,12 +110,12 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB || exit; curl u || { curl v; exit 1; } =>
         rm a; rm b; rm c; rm d; JOB || exit; curl u => job counts as failed
         docker start db && curl -f u/health && JOB =>
-        /opt/check || exit 0; rsync a b || exit; curl u => rsync counts as failed
+        /opt/check || exit 0; rsync a b || exit; curl u => rsync counts as failed [host check]
         rsync a b || exit; curl u              => rsync counts as failed
         set -e; JOB; curl u                    => status of curl too
         set -e; JOB; curl u; echo done         => status of curl too
         set -e; U=u; JOB; curl $U; /opt/clean  => { REQUEST || true; }
-        /opt/check || exit 0; JOB || exit 1; curl u => job counts as failed
+        /opt/check || exit 0; JOB || exit 1; curl u => job counts as failed [host check]
         set -e; JOB; { curl u || true; }; date =>
         JOB && { curl https://a/x.php || true; } =>
         if JOB; then curl u || true; else curl v; exit 1; fi =>
@@ -131,7 +131,7 @@ fn a_ping_that_fails_a_finished_job_is_pointed_out_in_any_form() {
         JOB && { echo done | curl -d @- u || true; } =>
         JOB && curl -f -d @- u <dump           =>
         set -e; JOB; { curl u; } | logger      =>
-        /opt/check || exit 0; curl -f u        =>";
+        /opt/check || exit 0; curl -f u        => [host check]";
     assert_remarks(table);
 }
 
@@ -147,7 +147,7 @@ fn there_is_no_new_entry_that_ignores_a_request_on_which_a_later_command_depends
         JOB && curl u || { logger no; exit 1; }; /opt/b | logger => move the command into a script
         JOB && curl u && echo done             => write instead
         cd /srv && JOB && curl u && echo done  => write instead
-        curl -f u/primary && curl -f u/run     => has to stay where it is
+        curl -f u/primary && curl -f u/run     => has to stay where it is [host check]
         sh -c 'JOB; date' && /opt/b            => write instead";
     assert_remarks(table);
 }
@@ -164,7 +164,7 @@ fn there_is_no_new_entry_in_which_a_ping_would_fail_the_job() {
         curl u/go | ts && JOB | ts             => a failure of curl must not fail the job
         (set -e; JOB; curl u) 2>&1 | logger    => a failure of curl must not fail the job
         sh -c 'set -e; JOB; curl u' | logger   => a failure of curl must not fail the job
-        { JOB || exit 1; wget -qO- u; } &      => a failure of wget must not fail the job
+        { JOB || exit 1; wget -qO- u; } &      => a failure of wget must not fail the job [host check]
         set -e; trap 'curl u | logger' 0; JOB | ts => a failure of curl must not fail the job
         (if JOB; then curl u; else exit 1; fi) | ts => status of ts, not of job
         (set -e; JOB; { curl u || true; }) | logger => write instead

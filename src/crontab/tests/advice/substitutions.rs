@@ -16,7 +16,7 @@ fn a_command_whose_output_is_kept_in_a_variable_is_judged_like_any_other() {
         s=$(JOB >/dev/null 2>&1; echo $?); curl u; exit $s =>
         v=$(java -version 2>&1 | head -1); JOB "$v"        =>
         for d in a b; do m=$(JOB $d 2>&1) || echo "$m"; done => if job fails
-        if [ -d a ]; then m=$(JOB 2>&1) || echo "$m"; fi   => if job fails
+        if [ -d a ]; then m=$(JOB 2>&1) || echo "$m"; fi   => if job fails [host check]
         m=$( (JOB | gzip >f) 2>&1); curl -d "$m" u/$?      => into a script
         m=$({ JOB; /opt/b; } 2>&1) || echo "$m"            => into a script
         m=$({ JOB && curl u; } 2>&1) || echo "$m"          => then check again
@@ -89,8 +89,8 @@ fn a_program_that_computes_a_value_is_not_taken_for_a_second_job() {
     let table = r#"
         JOB; s=$?; rm tmp; n=$(/opt/count); echo $n; exit $s =>
         JOB || { s=$?; m=$(/opt/why); logger $m; exit $s; } =>
-        [ -f done ] || { day=$(/opt/day); JOB $day; }      =>
-        day=$(/opt/day); [ -f $day ] || JOB $day           =>
+        [ -f done ] || { day=$(/opt/day); JOB $day; }      => [host check]
+        day=$(/opt/day); [ -f $day ] || JOB $day           => [host check]
         JOB | ts; s=$?; n=$(/opt/count); echo $n; exit $s  => a failure of count may still count
         JOB; n=$(/opt/count || true); echo $n              => good run, write instead"#;
     assert_remarks(table);
@@ -107,7 +107,7 @@ fn a_new_entry_names_each_program_whose_failure_is_lost_in_a_substitution() {
         { JOB; date; } >>log-$(/opt/day)                   => a failure of day may still count
         bash -c "day=$(/opt/day) && JOB | gzip"            => a failure of day may still count
         JOB && curl https://a/$(/opt/day)                  => a failure of day may still count
-        d=$(/opt/day); [ $d = 1 ] || exit 0; JOB | ts      => a failure of day may still count
+        d=$(/opt/day); [ $d = 1 ] || exit 0; JOB | ts      => a failure of day may still count [host check]
         for d in $(psql -l); do JOB $d | gzip >$d; done    => a failure of psql may still count
         /opt/prep; echo "$(JOB)" | mail ops                => a failure of job may still count
         /opt/prep | ts; m=$(JOB; date)                     => a failure of job may still count
