@@ -162,13 +162,18 @@ fn checksum(job: &JobLine<'_>) -> u32 {
 /// lock it would run on every host.
 fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
     let mut proposal = settled(job, Placement::OneHost, "it is already converted");
-    if let Some(doubt @ (Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest)) =
-        review.doubt
+    if let Some(doubt) = review.doubt
+        && remedies::may_need_no_lock(doubt)
         && let Some(key) = locked.value("key")
         && looks_generated(key)
         && job.marker.is_none()
     {
         proposal.reasons.push(format!("but {doubt}"));
+        if locked.may_skip_starts(job) {
+            proposal
+                .reasons
+                .push(remedies::CORRECT_TIMES_FIRST.to_owned());
+        }
         proposal.is_open = true;
         proposal.can_be_marked = true;
         proposal.for_one_host = Some(OneHost::with_key(key));

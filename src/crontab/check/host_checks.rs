@@ -14,25 +14,24 @@ use crate::crontab::write::exit_status::host_check;
 pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
     "if that is only a check, and already picks one host";
 
-const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
+pub(super) const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
 
 pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
     let locked = Locked::of(job)?;
-    let every = locked.value("every");
-    let runs_once = locked.option("once").is_some() || locked.option("once-per").is_some();
     // Without these options, the success of one host keeps no other from running the job.
-    if (every.is_none() && !runs_once) || is_covered_by_doubt(job, &locked, named) {
+    if (locked.value("every").is_none() && !locked.runs_once())
+        || is_covered_by_doubt(job, &locked, named)
+    {
         return None;
     }
     let finding = describe_host_check(&host_check(locked.command)?);
-    // Without dblock, such an entry might run its job more often.
-    if runs_once || every != Some(&*job.fields) {
+    if locked.may_skip_starts(job) {
         return Some(job.note(format!("{finding}; {SEE_MANUAL}")));
     }
     Some(job.note(format!(
         "{finding}; {IF_IT_PICKS_ONE_HOST}, write the entry without dblock, put '# dblock: skip' \
          above it in place of any other such comment, and retire its key if it has been in use; \
-         otherwise {SEE_MANUAL}"
+         otherwise, or to keep its alerts and options, {SEE_MANUAL}"
     )))
 }
 

@@ -150,7 +150,11 @@ fn review_conversion(
         .filter(|doubt| *doubt != Doubt::TestOfResult)
         .find(|doubt| !is_remedied(*doubt, locked));
     if let Some(doubt) = doubt {
-        texts.push(format!("{doubt}; {}", remedies::of_converted(doubt)));
+        let mut text = format!("{doubt}; {}", remedies::of_converted(doubt));
+        if remedies::may_need_no_lock(doubt) && locked.may_skip_starts(job) {
+            text = format!("{text}; {}", remedies::CORRECT_TIMES_FIRST);
+        }
+        texts.push(text);
     }
     Review { texts, doubt }
 }

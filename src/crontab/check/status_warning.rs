@@ -1,5 +1,6 @@
 //! The words for an entry whose exit status is not its job's: what is wrong, and what to do.
 
+use super::host_checks::SEE_MANUAL;
 use crate::crontab::write::exit_status::{Cause, Obstacle, WrongStatus};
 
 const SCRIPT_FOR_LOOP: &str =
@@ -174,7 +175,7 @@ fn introduction_of_entry(wrong: &WrongStatus, entry: &str) -> String {
         let requests = wrong.assumptions.possible_checks.join(" or ");
         conditions.push(format!(
             "a failure of {requests} is to skip the job (if that is only a ping, write it as \
-             {IGNORED_REQUEST}; if it already picks one host, run the entry without dblock)"
+             {IGNORED_REQUEST}; if it already picks one host, {SEE_MANUAL})"
         ));
     }
     let mut text = format!("if {}, ", conditions.join(", and "));
@@ -252,7 +253,7 @@ fn remedy_in_outline(wrong: &WrongStatus) -> String {
             "JOB || { s=$?; …; exit $s; }, or use a script if a later command has to run after a \
              failure too, or if a request before the || only reports; a check goes before the job, \
              as CHECK || exit 0, but only if all hosts get the same answer: otherwise a host that \
-             fails it uses up the run, so run such an entry without dblock",
+             fails it uses up the run (see CHECKS OF THE HOST in 'man dblock-crontab')",
         ),
         Cause::Hidden { job } => (
             job,

@@ -7,6 +7,7 @@ use super::job_line::JobLine;
 use super::naming::looks_generated;
 use super::shell::ShellToken;
 use super::steps::{ShellStep, steps};
+use super::times::Times;
 use crate::crontab::note::LineNote;
 
 /// Returns whether a command starts dblock, if only within a script.
@@ -96,6 +97,17 @@ impl<'a> Locked<'a> {
             ["test", "[", "[[", "if", "!"].contains(&command[0].file_name())
         };
         !simple_commands(self.before).any(is_test)
+    }
+
+    pub(in crate::crontab) fn runs_once(&self) -> bool {
+        self.option("once").is_some() || self.option("once-per").is_some()
+    }
+
+    /// Returns whether cron alone might run the job more often on one host than dblock does.
+    pub(in crate::crontab) fn may_skip_starts(&self, job: &JobLine<'_>) -> bool {
+        let is_always_due =
+            |every| matches!(Times::of(job), Ok(Some(times)) if times.are_all_due(every));
+        self.runs_once() || !self.value("every").is_none_or(is_always_due)
     }
 
     /// Returns whether a conversion has written the line.

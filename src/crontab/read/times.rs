@@ -44,6 +44,17 @@ impl Times {
         }))
     }
 
+    /// Returns whether the job is due at each start of the line, with this value of `--every`.
+    pub(super) fn are_all_due(&self, every: &str) -> bool {
+        match cli::every(every) {
+            Ok(Every::Calendar(due)) => {
+                (self.fields.parse::<Calendar>()).is_ok_and(|starts| due.includes(&starts))
+            }
+            Ok(Every::Interval(length)) => length <= self.period,
+            Err(_) => false,
+        }
+    }
+
     pub(super) fn delayed(mut self, delay: Duration) -> Self {
         self.spread += delay;
         self

@@ -9,6 +9,8 @@ const UNSEEN_FAILURES: &str = "dblock then no longer sees its failures";
 /// `--install` marks an entry that it leaves unchanged. Edited below that comment, it would run on every host.
 const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' above it, and convert again";
 const TAKE_OUT_OF_LOCK: &str = "put '# dblock: skip' above it, and convert again";
+pub(in crate::crontab) const CORRECT_TIMES_FIRST: &str =
+    "without dblock it would run at each of cron's starts, so correct its time fields first";
 
 /// Where a job should run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,6 +82,14 @@ pub(super) fn warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String>
         Some(line) => format!("{gravest}; write instead: {line}"),
         None => format!("{gravest}; {}", of_converted(gravest)),
     })
+}
+
+/// Returns whether the remedy for a converted job is to take it out of the lock.
+pub(in crate::crontab) fn may_need_no_lock(doubt: Doubt) -> bool {
+    matches!(
+        doubt,
+        Doubt::ProbablyHostLocal(_) | Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult
+    )
 }
 
 /// Returns what to do about a doubt once the job is under the lock.

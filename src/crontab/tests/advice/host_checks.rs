@@ -140,6 +140,27 @@ fn an_entry_that_would_run_more_often_without_dblock_is_not_advised_to_drop_it()
 }
 
 #[test]
+fn the_advice_to_skip_a_converted_job_says_if_it_would_then_run_more_often() {
+    for (start, would_run_more_often) in [
+        ("0 * * * * dblock run --every 02:00 --grace 6h", true),
+        ("0 2 * * * dblock run --every 7d", true),
+        ("0 2 * * * dblock run --every 1d", false),
+        ("0 2 * * * dblock run --every 02:00", false),
+        ("@daily dblock run --every @daily", false),
+        ("0 2 * * * dblock run --every '0 2 * * *; 0 9 * * 1'", false),
+    ] {
+        let text = format!("{start} --key job-6289 -- /bin/sh -c 'if ./check; then ./job; fi'\n");
+        let notes = review(
+            &Table::read(&text, None, &FakeHost).expect(&text),
+            &FakeHost,
+        );
+        assert_one_note(&notes, "put '# dblock: skip' above it", &text);
+        let warns = notes[0].text.contains("correct its time fields first");
+        assert_eq!(warns, would_run_more_often, "{text}");
+    }
+}
+
+#[test]
 fn a_check_in_front_of_dblock_is_never_sent_under_the_lock() {
     let table = "
         if ./check; then RUN x; fi                 =>

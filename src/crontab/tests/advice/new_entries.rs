@@ -216,7 +216,7 @@ fn advice_states_the_conditions_without_which_its_entry_would_do_harm() {
             .replace(
                 "DECIDES",
                 "is to skip the job (if that is only a ping, write it as { REQUEST || true; }; if \
-                 it already picks one host, run the entry without dblock)",
+                 it already picks one host, see CHECKS OF THE HOST in 'man dblock-crontab')",
             )
             .replace("PINGS", "only pings or messages")
             .replace("PING", "only a ping or a message");
