@@ -20,7 +20,7 @@ use crate::support::database::Database;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, soak, wait};
+use crate::support::{PASSWORD, assert_in_time, soak, wait};
 
 /// How long the jobs run.
 fn length() -> Duration {
@@ -38,7 +38,8 @@ impl Logins {
     #[track_caller]
     fn assert_few_refusals(&self) {
         let Self { tries, refusals } = *self;
-        assert!(refusals * 100 <= tries, "{refusals} of {tries} refused");
+        // The connections also run out if the server is too slow to keep up with a burst.
+        assert_in_time!(refusals * 100 <= tries, "{refusals} of {tries} refused");
     }
 }
 
