@@ -173,3 +173,7 @@ mod beside_0bf6ab7 {
 mod beside_31c9890 {
     beside_with_every_feature!("31c9890");
 }
+
+mod beside_a4cf7975 {
+    beside_with_every_feature!("a4cf7975");
+}
