@@ -1,12 +1,13 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
 //! that nobody gets, a preference, a time zone or an option without effect, a check that chooses the
-//! host, a variable that cron refuses, or a slip in dblock's arguments.
+//! host, a variable that cron refuses or must not mail, or a slip in dblock's arguments.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
 
 use super::calls::advice_on_calls;
 use super::host_checks::advice_on_host_check;
+use super::passwords::mailed_passwords;
 use super::preferences::useless_preferences;
 use super::status_warning::describe;
 use super::variables::refused_variables;
@@ -43,6 +44,7 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let on_calls = |job| advice_on_calls(job, &named, host);
     let notes = unheard_alerts(table)
         .chain(refused_variables(table))
+        .chain(mailed_passwords(table))
         .chain(useless_preferences(table, host))
         .chain(ignored_zones(table))
         .chain(options_without_every(table))

@@ -7,6 +7,7 @@
 //! | `advice.rs` | what it only mentions, even then |
 //! | `status_warning.rs`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
 //! | `host_checks.rs`, `variables.rs` | the advice on a check that may choose the host, and on a variable that cron refuses |
+//! | `passwords.rs` | the advice on a password that cron would mail |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
 
@@ -15,6 +16,7 @@ mod calls;
 pub(super) mod flocks;
 pub(super) mod host_checks;
 pub(super) mod mistakes;
+mod passwords;
 mod preferences;
 pub(super) mod review;
 mod status_warning;

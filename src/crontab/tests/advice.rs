@@ -157,3 +157,23 @@ fn an_option_that_needs_every_is_pointed_out_and_is_no_mistake() {
         assert_eq!(review(&table, &FakeHost), [], "{text}");
     }
 }
+
+#[test]
+fn a_password_that_cron_would_mail_is_pointed_out_but_not_shown() {
+    let table = r#"
+        DBLOCK_URL=mysql://jobs:tulip@db1/ops                      => password-file
+        DBLOCK_URL = "redis://:tulip@db1"                          => password-file
+        DBLOCK_URL=postgres://db1/ops?password=tulip               => password-file
+        DBLOCK_PASSWORD=tulip                                      => password-file
+        0 2 * * * DBLOCK_PASSWORD=tulip dblock alert               => password-file
+        0 2 * * * DBLOCK_PASSWORD=$(cat /etc/pw) dblock alert      =>
+        DBLOCK_URL=mysql://jobs@db1:3306,db2:3306/ops              =>
+        DBLOCK_PASSWORD_FILE=/etc/dblock/password                  =>
+        DBLOCK_PASSWORD=""                                         =>
+        DATABASE_URL=mysql://app:tulip@db1/shop                    =>"#;
+    for (text, words) in cases(table) {
+        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+        assert!(!format!("{notes:?}").contains("tulip"), "{notes:?}");
+    }
+}

@@ -29,7 +29,8 @@ fn each_line_works_as_written() {
     let server = Server::start();
     let real = |text: &str| {
         text.replace("db1", &server.host())
-            .replace("PASSWORD", PASSWORD)
+            .replace("'PASSWORD'", &format!("'{PASSWORD}'"))
+            .replace(":PASSWORD@", &format!(":{PASSWORD}@"))
     };
     for statement in blocks_in("sql").concat().lines() {
         server.execute(&real(statement));
@@ -65,7 +66,11 @@ fn each_line_works_as_written() {
     gate.open();
     assert_eq!(holder.wait().code(0).stderr_text(), shown);
 
-    let crontab = blocks_in("crontab").concat();
+    let save_password = format!("umask 077; echo {PASSWORD} >~/password");
+    call(&save_password).run().code(0);
+    let crontab = blocks_in("crontab")
+        .concat()
+        .replace("/etc/dblock", "$HOME");
     let lines = crontab
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
