@@ -22,6 +22,7 @@ mod exchanges;
 mod kill;
 mod memory;
 mod report;
+mod standby;
 mod statements;
 mod stores;
 #[path = "../../tests/integration/support/mod.rs"]
@@ -51,6 +52,7 @@ const GROUPS: &[Group] = &[
     ("daily", daily::measure),
     ("due-time", statements::due_time),
     ("waiters", statements::many_waiters),
+    ("standby", standby::measure),
 ];
 
 fn main() -> ExitCode {
