@@ -146,7 +146,8 @@ use crate::lease::events::Events;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Grant, Key, Kind, SLOTS_MAX, Terms, Ttl, slot_of};
 use crate::store::{
-    self, Endpoint, Limits, Released, Renewed, Requirement, Revive, Secret, Store, retry,
+    self, Endpoint, Limits, Released, Renewed, ReplicaReads, Requirement, Revive, Secret, Store,
+    retry,
 };
 use crate::system::clock::{self, Tick};
 
@@ -266,23 +267,31 @@ impl Client {
     ///
     /// [`Error::Store`] on a timeout: the lease may or may not be released.
     pub fn release(&self, grant: &Grant) -> Result<Released, Error> {
-        let mut store = self.store();
+        let mut store = self.store_with(ReplicaReads::Never);
         Ok(retry::release(&mut *store, grant, self.connect_timeout)?)
     }
 
     /// Returns the underlying store, for calls such as [`Store::init`], [`Store::holders`],
     /// [`Store::waiters`], [`Store::block`] and [`Store::unblock`]. It connects on first use.
+    ///
+    /// Of several MySQL hosts it uses the writable one. If all of them are up and read-only, the
+    /// first one answers reads, so that a program can monitor locks through replicas.
     #[must_use]
     pub fn store(&self) -> Box<dyn Store> {
-        self.endpoint.open(Limits {
+        self.store_with(ReplicaReads::IfAllHostsAnswer)
+    }
+
+    fn store_with(&self, replica_reads: ReplicaReads) -> Box<dyn Store> {
+        let limits = Limits {
             history: self.history,
             ..Limits::for_command(self.connect_timeout)
-        })
+        };
+        self.endpoint.open_with(limits, replica_reads)
     }
 
     /// Renews a lease, and returns the request's send time along with the response.
     fn renew_sent(&self, grant: &Grant, ttl: Ttl) -> Result<(Tick, Renewed), Error> {
-        let mut store = self.store();
+        let mut store = self.store_with(ReplicaReads::Never);
         Ok(retry::retry_until(self.connect_timeout, |_| {
             let sent = clock::now();
             let answer = store.renew(grant, ttl, Revive::Refused)?;

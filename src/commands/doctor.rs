@@ -82,16 +82,26 @@ impl Hosts {
     fn visit_all(settings: &Settings, ttl: Ttl, timeline: &Timeline) -> Result<Self, Error> {
         let limits = trial::limits(settings);
         let store = &*settings.endpoint;
-        let hosts = store.hosts();
-        let mut reached = Vec::new();
-        let mut unreached = Vec::new();
+        let listed = store.hosts();
+        let mut hosts = Vec::from_iter(listed.iter().map(|(name, it)| (name.clone(), &**it)));
         if hosts.is_empty() {
-            reached.push(visit(&store.identity(), store, limits, ttl, timeline)?);
+            hosts.push((store.identity(), store));
         }
+        let mut reached = Vec::new();
+        let mut endpoints = Vec::new();
+        let mut unreached = Vec::new();
         for (name, endpoint) in hosts {
-            match visit(&name, &*endpoint, limits, ttl, timeline) {
-                Ok(host) => reached.push(host),
+            match visit(&name, endpoint, limits, ttl) {
+                Ok(host) => {
+                    reached.push(host);
+                    endpoints.push(endpoint);
+                }
                 Err(error) => unreached.push((name, error)),
+            }
+        }
+        if !may_hide_a_replica(&reached) {
+            for (host, endpoint) in reached.iter_mut().zip(endpoints) {
+                host.try_a_lease(endpoint, limits, ttl, timeline)?;
             }
         }
         if reached.is_empty()
@@ -141,6 +151,13 @@ impl Hosts {
         findings.iter_mut().for_each(checks::name_the_administrator);
         findings
     }
+}
+
+/// Returns whether several hosts seem to be the primary. One of them is then likely to be a replica
+/// without `read_only`, which MySQL does not show to an ordinary account.
+fn may_hide_a_replica(hosts: &[HostFindings]) -> bool {
+    let writers = Vec::from_iter(hosts.iter().filter_map(|host| host.writer.clone()));
+    checks::writers(&writers).is_some()
 }
 
 fn read_jobs(session: Session) -> Result<Overview, Error> {

@@ -279,6 +279,7 @@ fn follow(
         let poll = clock::now();
         match reader::read(session.store()?, &since(polled), scope(args)) {
             Ok(mut entries) => {
+                session.warn_of_replica();
                 polled = poll;
                 is_failing = false;
                 let printed = std::mem::replace(&mut known, entries.iter().map(id).collect());

@@ -10,7 +10,9 @@ use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
 use crate::output::Console;
 use crate::schedule::ScheduleState;
-use crate::store::{self, End, Feature, Limits, Released, Requirement, Store, StoreError, retry};
+use crate::store::{
+    self, End, Feature, Limits, Released, ReplicaReads, Requirement, Store, StoreError, retry,
+};
 use crate::system::clock;
 
 /// State shared by all commands. Settings are read, and the store is opened, when a
@@ -20,6 +22,11 @@ pub(super) struct Session {
     pub(super) sources: Sources,
     /// What the store has to support, and the option that asks for it.
     need: Option<(&'static str, Requirement)>,
+    replica_reads: ReplicaReads,
+    /// The warning that the last answer came from a replica.
+    pub(super) replica_warning: Option<String>,
+    /// Whether the command redraws the screen, and so has to show that warning itself.
+    pub(super) redraws: bool,
     settings: Option<Arc<Settings>>,
     store: Option<OpenStore>,
 }
@@ -63,6 +70,7 @@ impl Session {
         let mut session = Self::with(invocation.store(), sources);
         session.console.reviews_input = reviews_input(invocation);
         session.need = need(invocation);
+        session.replica_reads = replica_reads(invocation);
         session
     }
 
@@ -77,6 +85,9 @@ impl Session {
             },
             sources,
             need: None,
+            replica_reads: ReplicaReads::Never,
+            replica_warning: None,
+            redraws: false,
             settings: None,
             store: None,
         }
@@ -133,11 +144,12 @@ impl Session {
         let opened = match self.store.take() {
             Some(opened) => opened,
             None => {
+                let replica_reads = self.replica_reads;
                 let settings = self.settings()?;
                 let mut limits = Limits::for_command(settings.connect_timeout);
                 limits.history = settings.history;
                 OpenStore {
-                    store: settings.open(limits),
+                    store: settings.open_with(limits, replica_reads),
                     retry_limit: settings.connect_timeout,
                 }
             }
@@ -166,7 +178,24 @@ impl Session {
     ) -> Result<T, Error> {
         let OpenStore { store, retry_limit } = self.opened()?;
         let answer = retry::retry_until(*retry_limit, |doubtful| call(&mut **store, doubtful));
+        self.warn_of_replica();
         Ok(answer?)
+    }
+
+    /// Tells a person when the answers begin to come from a replica.
+    pub(super) fn warn_of_replica(&mut self) {
+        if self.replica_reads == ReplicaReads::EvenInOutage
+            && let Some(opened) = &mut self.store
+            && let Some(connected) = opened.store.take_connected()
+        {
+            if let Some(warning) = &connected.advice
+                && self.replica_warning.is_none()
+                && !self.redraws
+            {
+                self.console.advise(warning);
+            }
+            self.replica_warning = connected.advice;
+        }
     }
 
     /// Returns the rows of a key. A writer's intent is left out: it is shown as a waiter.
@@ -233,6 +262,15 @@ impl Session {
 pub(super) fn required_key(args: &KeyArgs) -> Result<&Key, Error> {
     let missing = || ConfigError::Usage("a key is required".to_owned());
     Ok(args.get().ok_or_else(missing)?)
+}
+
+fn replica_reads(invocation: &Invocation) -> ReplicaReads {
+    match invocation {
+        Invocation::Status(args) if args.check => ReplicaReads::IfAllHostsAnswer,
+        Invocation::Metrics(_) | Invocation::Alert(_) => ReplicaReads::IfAllHostsAnswer,
+        Invocation::Status(_) | Invocation::History(_) => ReplicaReads::EvenInOutage,
+        _ => ReplicaReads::Never,
+    }
 }
 
 fn reviews_input(invocation: &Invocation) -> bool {

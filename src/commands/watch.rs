@@ -34,7 +34,8 @@ const REDRAW_DELAY: u8 = 50;
 const RUNS: u32 = 50;
 
 pub(super) fn watch(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
-    let session = session.without_retries()?;
+    let mut session = session.without_retries()?;
+    session.redraws = screen().is_some();
     if config::has_screen() && is_in_foreground() {
         interact(session, filter)
     } else {
@@ -60,6 +61,9 @@ fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
         }
         text += &last;
         if let Some(screen) = screen() {
+            if let Some(warning) = &session.replica_warning {
+                text = format!("{warning}\n{text}");
+            }
             text = redrawn(&text, screen);
         }
         match output::deliver(&text) {
@@ -153,10 +157,17 @@ impl Drop for FullScreen {
 /// What to read (a key's card, or else the list), and the screen to lay it out for.
 type Subject = (Option<Key>, Screen);
 
+/// The result of one reading.
+struct Snapshot {
+    began: Tick,
+    content: Result<WatchContent, String>,
+    replica_warning: Option<String>,
+}
+
 /// A thread that reads the store, so that the keyboard works while the store hangs.
 struct Poller {
     requests: Sender<Subject>,
-    answers: Receiver<(Tick, Result<WatchContent, String>)>,
+    answers: Receiver<Snapshot>,
     asked: Option<Subject>,
     /// When to repeat the request; `None` while an answer is outstanding.
     again_at: Option<Tick>,
@@ -170,9 +181,13 @@ impl Poller {
             signals::leave_to_other_threads();
             for subject in inbox {
                 let began = clock::now();
-                let snapshot = read(&mut session, &filter, subject);
-                let snapshot = snapshot.map_err(|error| format!("{error:#}"));
-                outbox.send((began, snapshot)).ok();
+                let content = read(&mut session, &filter, subject);
+                let snapshot = Snapshot {
+                    began,
+                    content: content.map_err(|error| format!("{error:#}")),
+                    replica_warning: session.replica_warning.clone(),
+                };
+                outbox.send(snapshot).ok();
             }
         })?;
         Ok(Self {
@@ -186,8 +201,11 @@ impl Poller {
     /// Passes an answer on to the view, and asks for what it needs next.
     fn refresh(&mut self, view: &mut WatchView, screen: Screen) -> Result<(), Error> {
         match self.answers.try_recv() {
-            Ok((began, snapshot)) => {
-                view.update(snapshot, began);
+            Ok(snapshot) => {
+                view.update(snapshot.content, snapshot.began);
+                if let Some(warning) = snapshot.replica_warning {
+                    view.warn(&warning);
+                }
                 self.again_at = Some(clock::now() + EVERY);
             }
             Err(TryRecvError::Empty) => {}

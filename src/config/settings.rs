@@ -6,7 +6,7 @@ use super::file::ConfigFile;
 use super::layer::Layer;
 use super::sourced::ConfigError;
 use crate::durations;
-use crate::store::{Address, Endpoint, Field, Limits, PasswordCommand, Store};
+use crate::store::{Address, Endpoint, Field, Limits, PasswordCommand, ReplicaReads, Store};
 
 /// The result of merging all sources.
 #[derive(Debug)]
@@ -41,11 +41,16 @@ impl Settings {
 
     /// Returns a store that keeps its history within `history-keep`, if trimming is enabled in it.
     pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
+        self.open_with(limits, ReplicaReads::Never)
+    }
+
+    /// Does the same for a command that may be content with a replica's rows.
+    pub(crate) fn open_with(&self, limits: Limits, replica_reads: ReplicaReads) -> Box<dyn Store> {
         #[cfg(test)]
         if let Some(store) = crate::store::simulated::open(limits) {
             return store;
         }
-        let mut store = self.endpoint.open(limits);
+        let mut store = self.endpoint.open_with(limits, replica_reads);
         store.set_retention_if_enabled(self.history_keep.for_runs());
         store
     }

@@ -50,10 +50,33 @@ impl Limits {
     }
 }
 
+/// When a MySQL replica may answer a read, because none of several hosts accepts writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReplicaReads {
+    /// For callers that act on the answer.
+    Never,
+    /// For monitoring, whose URL may list only replicas. A host that is down may be the primary.
+    IfAllHostsAnswer,
+    /// For a person, to whom old rows are better than none. [`Connected::advice`] has the warning.
+    ///
+    /// [`Connected::advice`]: super::Connected::advice
+    EvenInOutage,
+}
+
 /// The parsed address of a store, with its secret.
 pub trait Endpoint: Debug + Send + Sync {
     /// Returns a store that connects at its first call.
     fn open(&self, limits: Limits) -> Box<dyn Store>;
+
+    /// Does the same for a caller that may be content with a replica's rows.
+    #[doc(hidden)]
+    #[expect(
+        private_interfaces,
+        reason = "only dblock itself calls or overrides it"
+    )]
+    fn open_with(&self, limits: Limits, _replica_reads: ReplicaReads) -> Box<dyn Store> {
+        self.open(limits)
+    }
 
     /// Returns the kind of store and its place, such as `mysql at db:3306`, without a login.
     ///

@@ -34,6 +34,9 @@ pub const WRITABLE: &str = "writable";
 /// The name of the check that a host is connected to its cluster, if it has one.
 pub const CLUSTER: &str = "cluster";
 
+/// The name of the finding that a host applies another's commits, although it accepts writes.
+pub(crate) const REPLICA: &str = "replica";
+
 /// The name of the check that says where a host's data comes from. All hosts must agree.
 pub(crate) const ORIGIN: &str = "origin";
 

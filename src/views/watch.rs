@@ -37,7 +37,7 @@ pub(crate) struct WatchView {
     card: Option<OpenCard>,
     /// Whether letters go to the filter.
     typing: bool,
-    /// The error of the last poll.
+    /// The error of the last poll, or else a warning about its content.
     fault: Option<String>,
     /// How far PgUp and PgDn move.
     page: usize,
@@ -70,6 +70,11 @@ impl WatchView {
             }
             Err(fault) => self.fault = Some(plain(&fault)),
         }
+    }
+
+    /// Shows a warning until the next update, unless there is an error to show.
+    pub(crate) fn warn(&mut self, warning: &str) {
+        self.fault.get_or_insert(plain(warning));
     }
 
     /// Handles a key press. Returns `false` if the user quits.

@@ -10,7 +10,9 @@ use crate::commands::probe::in_background;
 use crate::commands::trial::{trial, unavailable};
 use crate::lease::Timeline;
 use crate::lock::Ttl;
-use crate::store::{CLUSTER, Endpoint, Finding, Limits, Severity, Store, StoreError, WRITABLE};
+use crate::store::{
+    CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE,
+};
 use crate::system::clock;
 use crate::system::moment::StoreTime;
 
@@ -23,6 +25,9 @@ const SUSPICIOUS: Duration = Duration::from_millis(500);
 /// What the doctor has learned about one host.
 #[derive(Default)]
 pub(super) struct HostFindings {
+    name: String,
+    /// Whether the login has worked, and the host accepts writes.
+    can_lock: bool,
     pub(super) findings: Vec<Finding>,
     pub(super) offset: Option<Offset>,
     /// The host and its cluster, if it accepts writes.
@@ -35,6 +40,27 @@ impl HostFindings {
         !findings.any(|finding| {
             [WRITABLE, CLUSTER].contains(&finding.check) && finding.severity == Severity::Failure
         })
+    }
+
+    fn is_replica(&self) -> bool {
+        self.findings.iter().any(|it| it.check == REPLICA)
+    }
+
+    /// Tests the host with a lease, unless it is a replica: a write can stop its replication.
+    pub(super) fn try_a_lease(
+        &mut self,
+        endpoint: &dyn Endpoint,
+        limits: Limits,
+        ttl: Ttl,
+        timeline: &Timeline,
+    ) -> Result<(), Error> {
+        if self.can_lock && !self.is_replica() {
+            for finding in watched_trial(endpoint, limits, ttl, timeline)? {
+                let host = self.name.clone();
+                self.findings.push(Finding { host, ..finding });
+            }
+        }
+        Ok(())
     }
 
     /// If another host is writable, a replica is fine and an isolated node is only a warning.
@@ -51,16 +77,18 @@ impl HostFindings {
     }
 }
 
-/// Examines one host. Returns an error only if it cannot be reached.
+/// Examines one host, and writes nothing. Returns an error only if it cannot be reached.
 pub(super) fn visit(
     name: &str,
     endpoint: &dyn Endpoint,
     limits: Limits,
     ttl: Ttl,
-    timeline: &Timeline,
 ) -> Result<HostFindings, Error> {
     let mut store = endpoint.open(limits);
-    let mut host = HostFindings::default();
+    let mut host = HostFindings {
+        name: name.to_owned(),
+        ..HostFindings::default()
+    };
     let mut is_usable = true;
     match examine(&mut *store, ttl, &mut host) {
         Ok(()) => {}
@@ -89,11 +117,10 @@ pub(super) fn visit(
         }
         Err(error) => return Err(error.into()),
     }
-    if is_usable && host.is_writable() {
+    host.can_lock = is_usable && host.is_writable();
+    if host.can_lock {
         let cluster = store.cluster_id().unwrap_or_default();
         host.writer = cluster.map(|cluster| (name.to_owned(), cluster));
-        host.findings
-            .extend(watched_trial(endpoint, limits, ttl, timeline)?);
     }
     for finding in &mut host.findings {
         name.clone_into(&mut finding.host);

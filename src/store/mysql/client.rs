@@ -1,5 +1,7 @@
 //! A connection that reconnects by itself. All statements go through it.
 
+mod routing;
+
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +11,7 @@ use super::connect;
 use super::database::Database;
 use super::error::{self, Recovery};
 use super::group::{Group, GroupNeed, HAS_GROUP};
+use super::primary::{self, IS_READ_ONLY};
 use super::protocol::Connection;
 use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
 use crate::store::Limits;
@@ -19,6 +22,19 @@ use crate::system::clock::{self, Tick};
 
 /// Shows the number of connections, in its second column. Needs no privilege.
 pub(super) const CONNECTIONS: &str = "SHOW GLOBAL STATUS LIKE 'Threads_connected'";
+
+/// When a packet asks whether its server is read-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReadOnlyCheck {
+    Never,
+    Before,
+    /// A switchover may begin during the packet, and stops no write of an account with all
+    /// privileges. The next primary is sure to have only what was committed before.
+    BeforeAndAfter,
+}
+
+/// The server is read-only, and has executed nothing of a packet.
+struct ReadOnlyServer;
 
 #[derive(Debug)]
 pub(super) struct ReconnectingClient {
@@ -35,6 +51,12 @@ pub(super) struct ReconnectingClient {
     pub(super) has_reliable_transactions: Option<bool>,
     /// What the packets need of a member of a group, for the time being.
     need: GroupNeed,
+    /// Whether it serves a holder or a waiter, whose connection may outlast a switchover.
+    pub(super) wants_lease: bool,
+    /// Whether the URL's only host was read-only when it was last asked.
+    is_only_host_read_only: bool,
+    /// Until when reads stay with the replica that is connected.
+    reads_replica_until: Option<Tick>,
     activity: Arc<PacketInFlight>,
 }
 
@@ -55,6 +77,9 @@ impl ReconnectingClient {
             lacks: Lacks::default(),
             has_reliable_transactions: None,
             need: GroupNeed::Nothing,
+            wants_lease: false,
+            is_only_host_read_only: false,
+            reads_replica_until: None,
             activity: Arc::default(),
         }
     }
@@ -168,17 +193,34 @@ impl ReconnectingClient {
         }
     }
 
-    fn run(&mut self, statements: &[String], longer: Duration) -> Exchange {
+    /// Sends a packet over the open connection, or else over a new one.
+    fn run_here(
+        &mut self,
+        statements: &[String],
+        longer: Duration,
+        check: ReadOnlyCheck,
+    ) -> Result<Exchange, ReadOnlyServer> {
         let mut open = match self.take_connection() {
             Ok(open) => open,
-            Err(error) => return Exchange::failed(error),
+            Err(error) => return Ok(Exchange::failed(error)),
         };
         let deadline = clock::now() + open.call + longer;
         let mut answers = Vec::new();
-        let sent = self.send_with_settings(&mut open, statements, deadline, &mut answers);
+        let sent = self.send_with_settings(&mut open, statements, check, deadline, &mut answers);
         self.open = Some(open);
-        let answered = answers.len();
+        let refusal = sent.as_ref().err().and_then(error::sent);
+        if refusal.is_some_and(primary::is_from_replica) {
+            self.disconnect();
+            return Err(ReadOnlyServer);
+        }
         let expected = SESSION + statements.len();
+        if self.if_supported(check) == ReadOnlyCheck::BeforeAndAfter && answers.len() >= expected {
+            let last_answer = answers.split_off(expected).pop();
+            if last_answer.and_then(|answer| answer.cell(0)) != Some(0) {
+                return Ok(Exchange::failed(self.unconfirmed(sent.err())));
+            }
+        }
+        let answered = answers.len();
         let error = match &sent {
             Ok(()) if answered == expected => {
                 self.dialer.succeeded();
@@ -191,13 +233,30 @@ impl ReconnectingClient {
             }
             Err(error) => Some(self.recover(error, answered >= SESSION)),
         };
-        let code = sent.err().and_then(|error| Some(error::sent(&error)?.code));
-        Exchange {
+        Ok(Exchange {
             results: answers.split_off(SESSION.min(answered)),
             error,
-            code: code.map(|number| number.to_string()),
+            code: refusal.map(|refusal| refusal.code.to_string()),
             stopped: Some(Handle(answered.saturating_sub(SESSION))),
+        })
+    }
+
+    fn if_supported(&self, check: ReadOnlyCheck) -> ReadOnlyCheck {
+        if self.lacks.read_only {
+            ReadOnlyCheck::Never
+        } else {
+            check
         }
+    }
+
+    /// Returns the error for writes after which the server has not said that it is still the
+    /// primary. Their outcome is unknown, because the next primary may lack them.
+    fn unconfirmed(&mut self, error: Option<mysql::Error>) -> StoreError {
+        let host = self.database.server.only(self.dialer.host());
+        Unavailable(match error {
+            Some(error) => self.recover(&error, true).to_string(),
+            None => format!("{host} became read-only during the call"),
+        })
     }
 
     /// Gives up the connection or its host if the error calls for it. `is_set_up` says whether
@@ -225,6 +284,7 @@ impl ReconnectingClient {
         &mut self,
         open: &mut Connection,
         statements: &[String],
+        check: ReadOnlyCheck,
         deadline: Tick,
         answers: &mut Vec<StatementResult>,
     ) -> mysql::Result<()> {
@@ -238,11 +298,13 @@ impl ReconnectingClient {
         let mut has_own_clock = false;
         loop {
             let tried = (self.lacks, node, has_own_clock);
-            let packet = [
-                &session::session(wait, idle, self.lacks, node, self.need),
-                statements,
-            ]
-            .concat();
+            let check = self.if_supported(check);
+            let needs_primary = check != ReadOnlyCheck::Never;
+            let settings = session::session(wait, idle, self.lacks, node, self.need, needs_primary);
+            let mut packet = [&settings, statements].concat();
+            if check == ReadOnlyCheck::BeforeAndAfter {
+                packet.push(format!("SELECT {IS_READ_ONLY}"));
+            }
             answers.clear();
             let sent = self.send(open, &packet.join(";\n"), deadline, answers);
             if answers.len() >= SESSION {
@@ -269,6 +331,9 @@ impl ReconnectingClient {
                 }
                 // A Galera node that is not ready executes nothing but SET and SHOW.
                 1047 if answers.is_empty() => node = Node::Unready,
+                _ if needs_primary && primary::rejects_question(refusal) => {
+                    self.lacks.read_only = true;
+                }
                 _ if says(PRESET_CLOCK) && !has_own_clock => {
                     has_own_clock = true;
                     self.send(open, session::OWN_CLOCK, deadline, &mut Vec::new())?;
@@ -314,6 +379,8 @@ impl SqlClient for ReconnectingClient {
         self.open = None;
         self.has_queue_lock = false;
         // The next connection may be to another server.
+        self.reads_replica_until = None;
+        self.lacks.read_only = false;
         if self.lacks.group == Group::Unsupported {
             self.lacks.group = Group::Unlikely;
         }

@@ -7,8 +7,8 @@ use std::os::unix::fs::MetadataExt as _;
 use super::database::Database;
 use super::error::at_login;
 use super::protocol::{Connection, Packets};
+use crate::store::StoreError;
 use crate::store::net::{Dial, Dialer, Failure, Peer};
-use crate::store::{Limits, StoreError};
 
 /// Connects to the first host that answers.
 pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connection, StoreError> {
@@ -24,19 +24,6 @@ pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connec
         report.encrypted = connection.packets.is_encrypted();
     }
     Ok(connection)
-}
-
-/// The same for a separate connection, beginning with the host at index `first`.
-pub(super) fn to_host(
-    database: &Database,
-    first: usize,
-    limits: Limits,
-) -> Result<Connection, StoreError> {
-    let mut dialer = Dialer::new(database.server.clone(), limits);
-    for _ in 0..first {
-        dialer.leave();
-    }
-    connect(database, &mut dialer)
 }
 
 pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {

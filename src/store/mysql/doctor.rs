@@ -1,115 +1,9 @@
 //! The checks of `dblock doctor` for MySQL and MariaDB. Pure.
 
-use std::collections::HashMap;
+mod replication;
 
-use super::schema::LOCKS;
+use super::facts::{READ_ONLY, ServerFacts, Unusable, Values, is_galera};
 use crate::store::{CLUSTER, Finding, WRITABLE};
-
-/// Global variables and status counters, by their names in lower case.
-pub(super) type Values = HashMap<String, String>;
-
-/// Facts about a server. Variables that it does not have are missing.
-#[derive(Debug, Default)]
-pub(super) struct ServerFacts {
-    pub(super) values: Values,
-    /// Number of connected replicas that the account can see.
-    pub(super) replicas: u64,
-    /// Its view of its replication group, if it is a member of one.
-    pub(super) member: Option<Member>,
-    /// Number of triggers on the lock table.
-    pub(super) triggers: u64,
-    /// Number of foreign keys from and to the lock table.
-    pub(super) foreign_keys: u64,
-    /// Tables that the account cannot use as required.
-    pub(super) unusable: Vec<Unusable>,
-    /// Why the privileges could not be checked, if so.
-    pub(super) hindrance: Option<String>,
-    /// Whether the server is read-only, and so refused the checks of privileges.
-    pub(super) hides_rights: bool,
-    /// Whether two queries reached different servers or sessions.
-    pub(super) changes_sessions: bool,
-    /// Whether the login would fail after a restart of the server.
-    pub(super) relies_on_cache: bool,
-}
-
-/// The tables that every lock needs.
-pub(super) const NEEDED: [&str; 2] = [LOCKS, "dblock_meta"];
-
-/// A table that the account cannot use.
-#[derive(Debug)]
-pub(super) struct Unusable {
-    pub(super) table: &'static str,
-    pub(super) why: String,
-    /// The statement that grants the missing privileges, if they are the reason.
-    pub(super) grant: Option<String>,
-}
-
-/// A member's view of its replication group.
-#[derive(Debug)]
-pub(super) struct Member {
-    pub(super) state: String,
-    /// Number of members, including itself.
-    pub(super) members: u64,
-    pub(super) unreachable: u64,
-}
-
-impl ServerFacts {
-    /// Returns whether this is a Galera node that has lost contact with the majority,
-    /// and refuses nearly everything.
-    pub(super) fn has_lost_its_cluster(&self) -> bool {
-        is_galera(&self.values) && !self.is_on("wsrep_ready")
-    }
-
-    pub(super) fn is_mariadb(&self) -> bool {
-        let says = |name| self.get(name).is_some_and(|text| text.contains("MariaDB"));
-        says("version") || says("version_comment")
-    }
-
-    /// Returns whether the account can use the [`NEEDED`] tables, as far as is known.
-    pub(super) fn can_lock(&self) -> bool {
-        let mut unusable = self.unusable.iter();
-        unusable.all(|unusable| !NEEDED.contains(&unusable.table))
-    }
-
-    fn get(&self, name: &str) -> Option<&str> {
-        self.values.get(name).map(String::as_str)
-    }
-
-    fn number(&self, name: &str) -> Option<u64> {
-        self.get(name)?.parse().ok()
-    }
-
-    fn is_on(&self, name: &str) -> bool {
-        matches!(self.get(name), Some("ON" | "1" | "YES"))
-    }
-}
-
-/// The variables to read, separated by spaces.
-pub(super) const VARIABLES: &str = "hostname port server_uuid version version_comment \
-    innodb_flush_log_at_trx_commit log_bin sync_binlog max_connections \
-    rpl_semi_sync_master_timeout rpl_semi_sync_source_timeout \
-    wsrep_on wsrep_provider wsrep_provider_options group_replication_group_name \
-    group_replication_single_primary_mode group_replication_consistency";
-
-/// More variables, each of which forbids writes.
-pub(super) const READ_ONLY: &str =
-    "read_only super_read_only innodb_read_only transaction_read_only tx_read_only";
-
-/// The status counters to read.
-pub(super) const COUNTERS: &str = "threads_connected innodb_row_lock_waits \
-    innodb_row_lock_time_avg rpl_semi_sync_master_status rpl_semi_sync_source_status \
-    wsrep_ready wsrep_cluster_status wsrep_cluster_size wsrep_cluster_state_uuid";
-
-/// Returns whether this is a Galera node. In Percona XtraDB Cluster, only sessions have
-/// `wsrep_on`.
-pub(super) fn is_galera(values: &Values) -> bool {
-    match values.get("wsrep_on") {
-        Some(switch) => switch == "ON",
-        None => values
-            .get("wsrep_provider")
-            .is_some_and(|path| path != "none"),
-    }
-}
 
 /// Identifies the server, or the cluster whose members share their data.
 pub(super) fn cluster_id(values: &Values) -> String {
@@ -132,7 +26,19 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
         (version, true),
         (writable, true),
         (durability, true),
-        (replication, true),
+        (replication::replicas, true),
+        (
+            replication::writable_replica,
+            facts.is_replica() && facts.is_writable(),
+        ),
+        (
+            replication::short_timeout,
+            facts.commits_may_time_out() && facts.is_writable(),
+        ),
+        (
+            replication::unbound_account,
+            facts.account_ignores_read_only(),
+        ),
         (galera, is_galera(&facts.values)),
         (group, facts.member.is_some() || !group_name.is_empty()),
         (connections, true),
@@ -150,10 +56,9 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
 fn version(facts: &ServerFacts) -> Finding {
     let text = facts.get("version").unwrap_or_default();
     let comment = facts.get("version_comment").unwrap_or_default();
-    let numbers = text.split(|c: char| !c.is_ascii_digit());
     let oldest = if facts.is_mariadb() { [10, 5] } else { [5, 7] };
     Finding::fine("version", format!("{text} ({comment})")).warn_if(
-        numbers.map(|number| number.parse().unwrap_or(0)).lt(oldest),
+        facts.is_older_than(oldest),
         "dblock is not tested with such an old server",
         "upgrade to MySQL 5.7, MariaDB 10.5 or newer",
     )
@@ -192,31 +97,6 @@ fn durability(facts: &ServerFacts) -> Finding {
         "a server crash loses the last commits: a lock can be granted again while the first job \
          runs",
         "set innodb_flush_log_at_trx_commit=1, and sync_binlog=1 with a binary log",
-    )
-}
-
-fn replication(facts: &ServerFacts) -> Finding {
-    let is_synced =
-        facts.is_on("rpl_semi_sync_master_status") || facts.is_on("rpl_semi_sync_source_status");
-    let clustered = is_galera(&facts.values) || facts.member.is_some();
-    let count = match facts.replicas {
-        0 => return Finding::fine("replication", "no replicas are visible"),
-        1 => "1 replica".to_owned(),
-        count => format!("{count} replicas"),
-    };
-    let timeout = |role| facts.get(&format!("rpl_semi_sync_{role}_timeout"));
-    let timeout = timeout("master").or(timeout("source")).unwrap_or("?");
-    let seen = match (is_synced, clustered) {
-        (true, _) => format!("{count}, semi-synchronous unless none responds within {timeout} ms"),
-        (false, true) => format!("{count} in a cluster"),
-        (false, false) => format!("{count}, asynchronous"),
-    };
-    Finding::fine("replication", seen).warn_if(
-        !is_synced && !clustered,
-        "a failover loses commits that the replica has not received: a lock can be granted again \
-         while the first job runs",
-        "enable semi-synchronous replication, or use a cluster; let the jobs check their fencing \
-         tokens when they write",
     )
 }
 
@@ -402,16 +282,7 @@ fn rights(facts: &ServerFacts) -> Finding {
 mod tests {
     use super::*;
     use crate::store::Severity::{self, Failure, Ok, Warning};
-
-    fn facts(values: &[(&str, &str)]) -> ServerFacts {
-        let values = values.iter();
-        ServerFacts {
-            values: values
-                .map(|(name, value)| ((*name).into(), (*value).into()))
-                .collect(),
-            ..ServerFacts::default()
-        }
-    }
+    use crate::store::mysql::facts::{Member, facts};
 
     fn severity(check: &str, facts: &ServerFacts) -> Severity {
         let findings = judge(facts);
@@ -462,6 +333,7 @@ mod tests {
     fn settings() {
         for (check, values, expected) in [
             ("writable", "read_only=OFF", Ok),
+            ("writable", "read_only=NO_LOCK_NO_ADMIN", Failure),
             ("writable", "super_read_only=ON", Failure),
             ("durability", "innodb_flush_log_at_trx_commit=2", Warning),
             ("durability", "log_bin=ON sync_binlog=0", Warning),
@@ -519,18 +391,6 @@ mod tests {
             ]);
             assert_eq!(severity("cluster", &node), expected, "{size} {options}");
         }
-    }
-
-    #[test]
-    fn replicas_that_may_lose_commits() {
-        let with = |replicas, values: &[(&str, &str)]| ServerFacts {
-            replicas,
-            ..facts(values)
-        };
-        assert_eq!(severity("replication", &with(0, &[])), Ok);
-        assert_eq!(severity("replication", &with(2, &[])), Warning);
-        let synced = [("rpl_semi_sync_source_status", "ON")];
-        assert_eq!(severity("replication", &with(2, &synced)), Ok);
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Collects the facts about a server that [`doctor`] judges.
 
 use super::client::ReconnectingClient;
-use super::doctor::{self, Member, NEEDED, ServerFacts, Unusable, Values};
+use super::doctor;
+use super::facts::{COUNTERS, Member, NEEDED, READ_ONLY, ServerFacts, Unusable, VARIABLES, Values};
 use super::schema::{self, HISTORY, LOCKS};
 use crate::store::sql::{self, SqlClient, StatementResult, Tables as _, TextRow};
 use crate::store::{Finding, Result, StoreError};
@@ -46,8 +47,8 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
 
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
 pub(super) fn values(client: &mut ReconnectingClient) -> Result<Values> {
-    let variables = show_global("VARIABLES", &[doctor::VARIABLES, doctor::READ_ONLY]);
-    let counters = show_global("STATUS", &[doctor::COUNTERS]);
+    let variables = show_global("VARIABLES", &[VARIABLES, READ_ONLY]);
+    let counters = show_global("STATUS", &[COUNTERS]);
     Ok(read_global(&client.exchange_all(&[variables, counters])?))
 }
 
@@ -70,6 +71,7 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
     let has_groups = values.contains_key("group_replication_single_primary_mode");
     let mut facts = ServerFacts {
         values,
+        connect_timeout: client.dialer.limits.connect,
         relies_on_cache: client.relies_on_cache(),
         ..ServerFacts::default()
     };
@@ -95,8 +97,39 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
             unreachable: answer.cell(2).unwrap_or(0),
         });
     }
+    facts.has_source = has_source(client)?;
+    facts.global_privileges = global_privileges(client)?;
     privileges(client, &mut facts)?;
     Ok(facts)
+}
+
+/// Returns whether the server applies another's commits, if the account may see that.
+fn has_source(client: &mut ReconnectingClient) -> Result<bool> {
+    // MySQL 5.7 has only the old word, and 8.4 only the new one.
+    for word in ["slave", "replica"] {
+        if let Some(status) = client.ask_if_possible(format!("SHOW {word} STATUS"))? {
+            let column = format!("{word}_sql_running");
+            return Ok(status
+                .rows
+                .iter()
+                .any(|row| row.get(&column) == Some("Yes")));
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the privileges that the account and its active roles have on the whole server.
+fn global_privileges(client: &mut ReconnectingClient) -> Result<Vec<String>> {
+    let grants = client.ask_if_possible("SHOW GRANTS")?.unwrap_or_default();
+    let mut privileges = Vec::new();
+    for row in &grants.rows {
+        if let Some(grant) = row.at(0).and_then(|text| text.strip_prefix("GRANT "))
+            && let Some((names, _)) = grant.split_once(" ON *.* TO ")
+        {
+            privileges.extend(names.split(',').map(|name| name.trim().to_owned()));
+        }
+    }
+    Ok(privileges)
 }
 
 /// Finds the tables that the account may not use as required.

@@ -12,8 +12,9 @@
 //! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
 //! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
 //! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |
-//! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
+//! | `examine.rs`, `facts.rs`, `doctor.rs` | the queries of `dblock doctor`, their answers, and its checks |
 //! | `sql.rs`, `session.rs` | the dialect, and the settings of each packet |
+//! | `primary.rs` | finding the host that accepts writes |
 //! | `group.rs` | what a packet needs of a member of a replication group |
 //! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
@@ -36,11 +37,13 @@ mod doctor;
 mod endpoint;
 mod error;
 mod examine;
+mod facts;
 #[cfg(test)]
 mod fuzz;
 mod group;
 mod history;
 mod locks;
+mod primary;
 mod protocol;
 mod public_key;
 mod queue;

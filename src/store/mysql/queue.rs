@@ -174,7 +174,7 @@ impl Queue {
         if client.has_queue_lock() {
             return answer(Turn::First);
         }
-        let first_polls = self.wake == Wake::FirstPolls;
+        let first_polls = self.wake_with(client) == Wake::FirstPolls;
         let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
         // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a
         // slot free twice takes it. In between, the first one had time to do so.
@@ -197,7 +197,7 @@ impl Queue {
         }
         // MySQL rounds to whole seconds.
         let seconds = limit.as_secs().min(SLEEP_SECONDS);
-        match self.wake {
+        match self.wake_with(client) {
             Wake::Sleeps { refusals } if seconds > 0 => {
                 self.sleep(client, &waiter.key, seconds, refusals)?;
                 if client.has_queue_lock() {
@@ -208,6 +208,15 @@ impl Queue {
                 answer(Turn::Look)
             }
             _ => answer(Turn::NoQueue),
+        }
+    }
+
+    /// Returns how the waiter is woken for now. If holders keep no connection, the queue lock is
+    /// always free, and sleeping on it would be a busy loop.
+    fn wake_with(&self, client: &ReconnectingClient) -> Wake {
+        match self.wake {
+            Wake::Sleeps { .. } if client.reconnects_for_each_packet() => Wake::FirstPolls,
+            wake => wake,
         }
     }
 
@@ -275,7 +284,7 @@ impl Queue {
         }
         if let Some((_, view)) = self.shown.filter(|(at, _)| age(*at) < FRESH) {
             // A waiter that is not woken has to check its position.
-            return match self.wake {
+            return match self.wake_with(client) {
                 Wake::FirstPolls => read_view(&client.ask(position(waiter))?),
                 _ => Ok(Some(view)),
             };

@@ -12,13 +12,15 @@ use std::time::Duration;
 
 use super::connect;
 use super::database::Database;
-use super::doctor::{Values, is_galera};
 use super::error;
 use super::examine::{read_global, show_global};
+use super::facts::{Values, is_galera, is_on};
+use super::primary::PrimarySearch;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
 use super::sql::{SQL, lock_name, lock_name_suffix};
 use crate::lock::{Grant, Key, Ttl};
+use crate::store::net::Dialer;
 use crate::store::sql::{Result, join};
 use crate::store::{Finding, Limits, StoreError};
 
@@ -26,8 +28,9 @@ use crate::store::{Finding, Limits, StoreError};
 const PREFIX: &str = "dblock-slot-";
 
 /// The variables that determine whether a user-level lock excludes all clients of the server.
-const SETTINGS: [&str; 5] = [
+const SETTINGS: [&str; 6] = [
     "read_only",
+    "innodb_read_only",
     "wsrep_on",
     "wsrep_provider",
     "group_replication_group_name",
@@ -68,16 +71,16 @@ impl RowLock {
             ..self.limits
         };
         let failed = |error| error::classify(&error, server);
-        let count = server.address.count();
-        for host in 0..count {
-            let mut connection = connect::to_host(&self.database, host, limits)?;
+        let mut dialer = Dialer::new(server.clone(), limits);
+        let mut search = PrimarySearch::default();
+        let mut connection = loop {
+            let mut connection = connect::connect(&self.database, &mut dialer)?;
             match prepare(&mut connection, ttl).map_err(failed)? {
-                Fitness::Fit => {}
+                Fitness::Fit => break connection,
                 Fitness::LeaseOnly => return Ok(true),
-                Fitness::ReadOnly if host + 1 < count => continue,
-                Fitness::ReadOnly => {
-                    return Err(StoreError::ReadOnly(format!("{server} is read-only")));
-                }
+                Fitness::ReadOnly => search
+                    .leave_replica(&mut dialer)
+                    .map_err(|no_primary| no_primary.error)?,
                 Fitness::Unfit(why) => {
                     return Err(StoreError::Denied(format!(
                         "{server} is {why}, where 'lock=row' excludes the clients of one node \
@@ -85,18 +88,17 @@ impl RowLock {
                     )));
                 }
             }
-            // A proxy may send a packet that begins with SELECT to a replica.
-            let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0)");
-            let answer = connection.query(&packet).map_err(failed)?.pop();
-            let Some(got) = answer.and_then(|answer| answer.cell::<u8>(0)) else {
-                return Err(StoreError::Transient(format!(
-                    "{server} interrupted the request for the lock of 'lock=row': try again"
-                )));
-            };
-            self.held = (got == 1).then_some((connection, name));
-            return Ok(self.held.is_some());
-        }
-        Ok(false)
+        };
+        // A proxy may send a packet that begins with SELECT to a replica.
+        let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0)");
+        let answer = connection.query(&packet).map_err(failed)?.pop();
+        let Some(got) = answer.and_then(|answer| answer.cell::<u8>(0)) else {
+            return Err(StoreError::Transient(format!(
+                "{server} interrupted the request for the lock of 'lock=row': try again"
+            )));
+        };
+        self.held = (got == 1).then_some((connection, name));
+        Ok(self.held.is_some())
     }
 
     /// Tells the server that the holder is alive. If the lock was lost with its connection, or
@@ -209,7 +211,7 @@ fn judge(settings: &Values) -> Fitness {
         Fitness::Unfit("a node of a Galera cluster")
     } else if has_group && get("group_replication_single_primary_mode") == "OFF" {
         Fitness::Unfit("a member of a group with several primaries")
-    } else if get("read_only") == "ON" {
+    } else if is_on(settings, "read_only") || is_on(settings, "innodb_read_only") {
         Fitness::ReadOnly
     } else if is_galera(settings) {
         Fitness::LeaseOnly
@@ -238,6 +240,8 @@ mod tests {
             Fitness::LeaseOnly
         );
         assert_eq!(judge(&[("read_only", "ON")]), Fitness::ReadOnly);
+        assert_eq!(judge(&[("read_only", "NO_LOCK")]), Fitness::ReadOnly);
+        assert_eq!(judge(&[("innodb_read_only", "ON")]), Fitness::ReadOnly);
         let group = |single| {
             judge(&[
                 ("group_replication_group_name", "g"),

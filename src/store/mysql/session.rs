@@ -1,6 +1,7 @@
 //! The settings at the start of each packet, and the end of a session.
 
 use super::group::{Group, GroupNeed};
+use super::primary::{IS_READ_ONLY, NEEDS_PRIMARY};
 
 /// Number of statements of [`session`].
 pub(super) const SESSION: usize = 2;
@@ -23,6 +24,7 @@ pub(super) fn session(
     lacks: Lacks,
     node: Node,
     need: GroupNeed,
+    needs_primary: bool,
 ) -> [String; SESSION] {
     let clock = if lacks.clock {
         ""
@@ -47,7 +49,10 @@ pub(super) fn session(
     if lacks.wsrep == Wsrep::IfMariadb {
         mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
     }
-    let (mode, consistency) = lacks.group.settings(need, mode);
+    let (mut mode, consistency) = lacks.group.settings(need, mode);
+    if needs_primary {
+        mode = format!("IF({IS_READ_ONLY},'{NEEDS_PRIMARY}',{mode})");
+    }
     let settings = format!(
         "SET SESSION autocommit=1, completion_type='NO_CHAIN', {clock}character_set_results=utf8mb4, \
          sql_mode={mode}, sql_select_limit=18446744073709551615, \
@@ -87,6 +92,8 @@ pub(super) struct Lacks {
     /// The session's time. A server that forbids it has no session with a preset
     /// time.
     pub(super) clock: bool,
+    /// The question whether it is read-only.
+    pub(super) read_only: bool,
     pub(super) wsrep: Wsrep,
     pub(super) group: Group,
 }

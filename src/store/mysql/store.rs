@@ -134,6 +134,7 @@ impl MysqlStore {
 
 impl Locks for MysqlStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
+        self.client.wants_lease = true;
         let Some(row_lock) = &mut self.row_lock else {
             return self.acquire_lease(request);
         };
@@ -151,6 +152,7 @@ impl Locks for MysqlStore {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        self.client.wants_lease = true;
         let answer = self.renew_lease(grant, ttl, revive);
         if let (Ok(Renewed::Extended), Some(row_lock)) = (&answer, &mut self.row_lock) {
             row_lock.keep(grant, ttl);
@@ -208,6 +210,7 @@ impl Locks for MysqlStore {
 
 impl Waiters for MysqlStore {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        self.client.wants_lease = true;
         self.queue.wait(&mut self.client, waiter, limit)
     }
 

@@ -1,6 +1,6 @@
 //! Choosing a host, connecting to it within a time limit, and failing over to the next.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -74,6 +74,8 @@ pub(crate) struct Dialer {
     read_only: HashSet<usize>,
     /// Why a writable host has failed since then.
     writer_error: Option<String>,
+    /// The hosts that the latest connection has tried in vain, unless a call has succeeded since.
+    failed_hosts: BTreeMap<usize, StoreError>,
     sleeper: Sleeper,
 }
 
@@ -89,6 +91,7 @@ impl Dialer {
             deadline: clock::now(),
             read_only: HashSet::new(),
             writer_error: None,
+            failed_hosts: BTreeMap::new(),
             sleeper: Sleeper::default(),
         }
     }
@@ -120,6 +123,22 @@ impl Dialer {
     /// Moves on to the next host. A lease has no time to wait twice for one that hangs.
     pub(crate) fn leave(&mut self) {
         self.host = (self.host + 1) % self.server.address.count();
+    }
+
+    /// Leaves a host that accepts no writes.
+    pub(crate) fn leave_read_only(&mut self) {
+        self.read_only.insert(self.host);
+        self.leave();
+    }
+
+    /// Makes the next connection begin with this host.
+    pub(crate) fn begin_with(&mut self, host: usize) {
+        self.host = host;
+    }
+
+    /// Returns the hosts that were tried in vain before the one in use, with their errors.
+    pub(crate) fn take_failed_hosts(&mut self) -> BTreeMap<usize, StoreError> {
+        std::mem::take(&mut self.failed_hosts)
     }
 
     /// Leaves a host whose connection broke, and returns the error.
@@ -157,6 +176,7 @@ impl Dialer {
     pub(crate) fn succeeded(&mut self) {
         self.read_only.clear();
         self.writer_error = None;
+        self.failed_hosts.clear();
     }
 
     /// Runs a wait that [`Self::canceller`] can end by closing the connection. Returns `None`
@@ -240,8 +260,11 @@ impl Dialer {
             *self.server.last_login() = Some(begun..clock::now());
             Ok((connection, peer, host))
         };
+        let mut failed_hosts = BTreeMap::new();
         let (connection, peer, host) = loop {
-            let Failure { error, cause } = match self.try_hosts(end - begun, end, log_in) {
+            failed_hosts.clear();
+            let reached = self.try_hosts(end - begun, end, &mut failed_hosts, log_in);
+            let Failure { error, cause } = match reached {
                 Ok(reached) => break reached,
                 Err(failure) => failure,
             };
@@ -257,6 +280,7 @@ impl Dialer {
             clock::pause(pause);
         };
         self.host = host;
+        self.failed_hosts = failed_hosts;
         // The operation's time limit was meant for an open connection.
         self.deadline = self.deadline.max(clock::now() + self.limits.call);
         if self.stays_connected != Some(false) {
@@ -313,6 +337,7 @@ impl Dialer {
         &self,
         limit: Duration,
         end: Tick,
+        failed_hosts: &mut BTreeMap<usize, StoreError>,
         log_in: impl Fn(Peer, usize, Tick, Duration) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
         let server = &self.server.address;
@@ -335,6 +360,7 @@ impl Dialer {
                 Ok(addresses) => addresses,
                 Err(error) => {
                     last.error = error::at_look_up(&host.name, &error);
+                    failed_hosts.insert(index, last.error.clone());
                     continue;
                 }
             };
@@ -358,6 +384,7 @@ impl Dialer {
                     done => return done,
                 }
             }
+            failed_hosts.insert(index, refusal.as_ref().unwrap_or(&last).error.clone());
             refusals.extend(refusal);
         }
         Err(self.overall_failure(refusals, last))

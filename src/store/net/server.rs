@@ -11,7 +11,7 @@ use super::url::UrlSyntax;
 use crate::lock::Grant;
 use crate::store::tls::Tls;
 use crate::store::{
-    Capabilities, Endpoint, Field, Fields, Limits, Passwords, Secret, Store, UrlError,
+    Capabilities, Endpoint, Field, Fields, Limits, Passwords, ReplicaReads, Secret, Store, UrlError,
 };
 use crate::system::clock::Tick;
 
@@ -29,6 +29,7 @@ pub(crate) struct Server {
     pub(super) refusals: RefusedLogins,
     /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.
     pub(crate) is_examined: bool,
+    pub(crate) replica_reads: ReplicaReads,
     last_login: Arc<Mutex<Option<Range<Tick>>>>,
 }
 
@@ -50,6 +51,7 @@ impl Server {
             keyring: Keyring::new(fields),
             refusals: RefusedLogins::default(),
             is_examined: false,
+            replica_reads: ReplicaReads::Never,
             last_login: Arc::default(),
         })
     }
@@ -168,7 +170,12 @@ impl fmt::Debug for ServerEndpoint {
 
 impl Endpoint for ServerEndpoint {
     fn open(&self, limits: Limits) -> Box<dyn Store> {
+        self.open_with(limits, ReplicaReads::Never)
+    }
+
+    fn open_with(&self, limits: Limits, replica_reads: ReplicaReads) -> Box<dyn Store> {
         let server = Server {
+            replica_reads,
             refusals: RefusedLogins::default(),
             ..self.server.clone()
         };

@@ -21,6 +21,9 @@ pub(crate) fn doctor(url: &str) -> Dblock {
         .args(["doctor", "--json"])
 }
 
+/// What an administrator is always told.
+const UNBOUND_ACCOUNT: (&str, &str) = ("account", "warning");
+
 /// A finding: the check, its severity, and the observation.
 pub(crate) type Findings = Vec<(String, String, String)>;
 
@@ -196,7 +199,11 @@ fn tables_that_are_not_right_are_found() {
         .query("CREATE TRIGGER slow BEFORE INSERT ON dblock_lock FOR EACH ROW SET @dblock_test=1");
     // MySQL shows them only to accounts that may create them.
     let administrator = as_administrator(&database);
-    complains(doctor(&administrator), 0, &[("triggers", "warning")]);
+    complains(
+        doctor(&administrator),
+        0,
+        &[UNBOUND_ACCOUNT, ("triggers", "warning")],
+    );
     database.query("DROP TRIGGER slow");
 
     database.query(
@@ -204,7 +211,11 @@ fn tables_that_are_not_right_are_found() {
          slot SMALLINT UNSIGNED, FOREIGN KEY (lock_key, slot) REFERENCES dblock_lock (lock_key, \
          slot)) ENGINE=InnoDB",
     );
-    complains(doctor(&administrator), 78, &[("references", "failure")]);
+    complains(
+        doctor(&administrator),
+        78,
+        &[UNBOUND_ACCOUNT, ("references", "failure")],
+    );
     database.query("DROP TABLE job");
 
     database.query("DROP TABLE dblock_history");
@@ -441,6 +452,7 @@ fn a_mariadb_that_is_locked_for_reading_has_a_finding() {
         .expect("locked");
     let call = doctor(&as_administrator(&database)).args(["--connect-timeout", "4s"]);
     let expected = [
+        UNBOUND_ACCOUNT,
         ("rights", "warning"),
         ("blocked", "failure"),
         ("trial", "failure"),

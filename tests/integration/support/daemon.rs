@@ -16,8 +16,9 @@ export root
 data=$(mktemp -d "$temp/dblock-server-XXXXXX") || exit 1
 echo "$data"
 cd "$data" || exit 1
+PATH=$PATH:/usr/sbin
 if [ -n "$root" ]; then
-    PATH=$root/usr/bin:$PATH
+    PATH=$root/usr/bin:$root/usr/sbin:$PATH
     for libraries in "$root"/usr/lib/*-linux-gnu; do export LD_LIBRARY_PATH="$libraries"; done
 fi
 run() {

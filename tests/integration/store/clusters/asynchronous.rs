@@ -3,89 +3,12 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::pair::Pair;
 use super::{JobLog, any, at, diagnose, end, gate, until, wait_for_job};
 use crate::support::database::Database;
 use crate::support::outcome::status;
 use crate::support::server::{Make, Server};
-use crate::support::{PASSWORD, assert_promise, soak, wait};
-
-/// Two servers, the second of which replicates the first.
-struct Pair {
-    make: Make,
-    primary: Server,
-    replica: Server,
-}
-
-impl Pair {
-    #[track_caller]
-    fn start(make: Make) -> Self {
-        let (logs, follow): (&[&str], _) = match make {
-            Make::Mariadb => (
-                &["--log-slave-updates"],
-                "CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=PORT, MASTER_USER='admin', \
-                 MASTER_PASSWORD='PASSWORD', MASTER_CONNECT_RETRY=1, MASTER_USE_GTID=slave_pos",
-            ),
-            Make::Mysql => (
-                &[
-                    "--gtid-mode=ON",
-                    "--enforce-gtid-consistency=ON",
-                    "--performance-schema=ON",
-                    "--plugin-load-add=semisync_source.so",
-                    "--plugin-load-add=semisync_replica.so",
-                ],
-                "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT=PORT, \
-                 SOURCE_USER='admin', SOURCE_PASSWORD='PASSWORD', SOURCE_CONNECT_RETRY=1, \
-                 SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1",
-            ),
-        };
-        let start = |own: &[&str]| {
-            let log = ["--log-bin=log", "--sync-binlog=1"];
-            Server::start_in(None, make, &[&log, logs, own].concat())
-        };
-        let pair = Self {
-            make,
-            primary: start(&["--server-id=1"]),
-            replica: start(&["--server-id=2", "--read-only"]),
-        };
-        let follow = follow.replace("PORT=PORT", &format!("PORT={}", pair.primary.port()));
-        pair.replica
-            .execute(&follow.replace("PASSWORD='PASSWORD'", &format!("PASSWORD='{PASSWORD}'")));
-        pair.replica.execute("START REPLICA");
-        pair
-    }
-
-    /// Waits until the replica has all that the primary has committed.
-    #[track_caller]
-    fn wait_until_level(&self) {
-        let (written, read) = match self.make {
-            Make::Mariadb => ("gtid_binlog_pos", "@@gtid_slave_pos='WRITTEN'"),
-            Make::Mysql => ("gtid_executed", "GTID_SUBSET('WRITTEN', @@gtid_executed)"),
-        };
-        let ask = |server: &Server, what: &str| {
-            let rows = server.try_query(&format!("SELECT {what}"));
-            rows.map(|rows| rows[0][0].clone())
-                .map_err(|error| error.to_string())
-        };
-        wait::until("the replica to have it all", || {
-            let written = ask(&self.primary, &format!("@@{written}"))?;
-            let level = ask(&self.replica, &read.replace("WRITTEN", &written))?;
-            wait::check(level == "1", written)
-        });
-    }
-
-    /// Makes the primary wait for the replica before it answers.
-    fn wait_for_each_other(&self) {
-        let (primary, replica) = match self.make {
-            Make::Mariadb => ("master", "slave"),
-            Make::Mysql => ("source", "replica"),
-        };
-        let on = |role| format!("SET GLOBAL rpl_semi_sync_{role}_enabled=1");
-        self.primary.execute(&on(primary));
-        for sql in [&on(replica), "STOP REPLICA", "START REPLICA"] {
-            self.replica.execute(sql);
-        }
-    }
-}
+use crate::support::{assert_promise, soak, wait};
 
 /// The grant is lost with the primary, and the promoted replica grants the key again. Only the
 /// holder's next renewal detects that. Tokens still rise, so a job that checks its token does no
@@ -93,17 +16,17 @@ impl Pair {
 #[track_caller]
 fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
     let pair = Pair::start(make);
-    let database = Database::new(&pair.primary);
+    let database = Database::new(pair.primary());
     pair.wait_until_level();
-    let hosts = format!("{},{}", pair.primary.host(), pair.replica.host());
+    let hosts = format!("{},{}", pair.primary().host(), pair.replica().host());
     let job_log = JobLog::new();
 
-    let first = at(&database, &pair.primary.host())
+    let first = at(&database, &pair.primary().host())
         .args(["run", "--key", "k", "--", "true"])
         .run();
     first.code(0);
     pair.wait_until_level();
-    pair.replica.execute("STOP REPLICA");
+    pair.replica().execute("STOP REPLICA");
     let mut holder = at(&database, &hosts)
         .args(["run", "--key", "k", "--ttl", "12s"])
         .job(&format!(
@@ -114,13 +37,13 @@ fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
     let job = holder.job();
     wait_for_job(&job_log, &holder);
 
-    pair.primary.kill();
-    pair.replica.execute("SET GLOBAL read_only=0");
+    pair.primary().kill();
+    pair.replica().execute("SET GLOBAL read_only=0");
     let promoted = Instant::now();
     let next = ["acquire", "--key", "k", "--ttl", "60s"];
     at(&database, &hosts).args(next).run().code(0);
     assert!(job.is_alive(), "both have it for a while");
-    let rows = pair.replica.try_query(&format!(
+    let rows = pair.replica().try_query(&format!(
         "SELECT token FROM {}.dblock_lock WHERE lock_key='k'",
         database.name()
     ));
@@ -157,9 +80,9 @@ fn mysql_promotes_a_replica_that_lacks_a_grant() {
 fn a_replica_has_the_same_rows(make: Make, format: &str) {
     let pair = Pair::start(make);
     let format = format!("SET GLOBAL binlog_format={format}");
-    pair.primary.execute(&format);
-    let database = Database::new(&pair.primary);
-    let hosts = pair.primary.host();
+    pair.primary().execute(&format);
+    let database = Database::new(pair.primary());
+    let hosts = pair.primary().host();
     let call = |words: &[&str]| at(&database, &hosts).args(words).run();
     thread::scope(|scope| {
         for _ in 0..4 {
@@ -185,9 +108,9 @@ fn a_replica_has_the_same_rows(make: Make, format: &str) {
             let all = format!("SELECT * FROM {}.{table} ORDER BY 1, 2, 3", database.name());
             server.try_query(&all).expect("rows")
         };
-        let written = rows(&pair.primary);
+        let written = rows(pair.primary());
         assert!(table == "dblock_waiter" || !written.is_empty(), "{table}");
-        assert_eq!(rows(&pair.replica), written, "{table}");
+        assert_eq!(rows(pair.replica()), written, "{table}");
     }
 }
 
@@ -210,10 +133,10 @@ fn a_replica_of_mysql_has_the_same_rows() {
 #[track_caller]
 fn a_replica_that_may_lose_something_is_found(make: Make) {
     let pair = Pair::start(make);
-    let database = Database::new(&pair.primary);
+    let database = Database::new(pair.primary());
     pair.wait_until_level();
     let admin = |status| {
-        let url = database.url_of(&pair.primary.host());
+        let url = database.url_of(&pair.primary().host());
         let url = url.replace(database.user(), "admin");
         let call = crate::commands::doctor::doctor(&url);
         crate::commands::doctor::findings(call, status)
@@ -234,10 +157,20 @@ fn a_replica_that_may_lose_something_is_found(make: Make) {
         let found = admin(0);
         wait::check(seen(&found, "ok", "semi-synchronous"), format!("{found:?}"))
     });
+    // A commit can now take longer than the default timeout.
+    for (timeout, is_too_short) in [("5s", true), ("30s", false)] {
+        let call = crate::commands::doctor::doctor(&database.url());
+        let found = crate::commands::doctor::findings(call.args(["--connect-timeout", timeout]), 0);
+        assert_eq!(
+            found.iter().any(|one| one.0 == "timeout"),
+            is_too_short,
+            "{found:?}"
+        );
+    }
     // The replica itself is read-only.
-    let alone = diagnose(&database, &pair.replica.host(), "writable", 78);
+    let alone = diagnose(&database, &pair.replica().host(), "writable", 78);
     assert!(any(&alone, "failure"), "{alone:?}");
-    let both = format!("{},{}", pair.replica.host(), pair.primary.host());
+    let both = format!("{},{}", pair.replica().host(), pair.primary().host());
     let both = diagnose(&database, &both, "writable", 0);
     assert!(!any(&both, "failure"), "{both:?}");
 }

@@ -6,9 +6,12 @@ mod asynchronous;
 mod galera;
 mod group;
 mod nodes;
+mod pair;
 mod pairs_of_users;
 mod percona;
 mod router;
+mod stale_replica;
+mod switchovers;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,95 @@
+//! Where a packet goes if its server turns out to be read-only.
+
+use std::time::Duration;
+
+use super::{ReadOnlyCheck, ReadOnlyServer, ReconnectingClient};
+use crate::store::StoreError;
+use crate::store::mysql::primary::{PrimarySearch, only_reads};
+use crate::store::sql::{Exchange, SqlClient as _};
+use crate::system::clock;
+
+impl ReconnectingClient {
+    /// Sends a packet, which may take `longer` than the limit of a call.
+    pub(super) fn run(&mut self, statements: &[String], longer: Duration) -> Exchange {
+        if self.database.server.address.count() == 1 {
+            self.run_on_only_host(statements, longer)
+        } else {
+            self.run_on_primary(statements, longer)
+        }
+    }
+
+    /// Returns whether each packet gets a new connection, so that no user-level lock lasts.
+    pub(in crate::store::mysql) fn reconnects_for_each_packet(&self) -> bool {
+        self.is_only_host_read_only
+    }
+
+    /// The host may be a name or a proxy that leads to another server by now. Only a new connection
+    /// finds that out, and has to be used whatever it reaches.
+    fn run_on_only_host(&mut self, statements: &[String], longer: Duration) -> Exchange {
+        if self.wants_lease && self.open.is_some() {
+            let answer = self.run_here(statements, longer, ReadOnlyCheck::Before);
+            self.is_only_host_read_only = answer.is_err();
+            if let Ok(exchange) = answer {
+                return exchange;
+            }
+        }
+        self.run_unchecked(statements, longer)
+    }
+
+    fn run_on_primary(&mut self, statements: &[String], longer: Duration) -> Exchange {
+        let is_read = only_reads(statements);
+        if let Some(until) = self.reads_replica_until {
+            if is_read && clock::now() < until {
+                return self.run_unchecked(statements, longer);
+            }
+            self.disconnect();
+        }
+        let check = if is_read {
+            ReadOnlyCheck::Before
+        } else {
+            ReadOnlyCheck::BeforeAndAfter
+        };
+        let mut search = PrimarySearch::default();
+        let no_primary = loop {
+            if let Ok(exchange) = self.run_here(statements, longer, check) {
+                return exchange;
+            }
+            if let Err(no_primary) = search.leave_replica(&mut self.dialer) {
+                break no_primary;
+            }
+        };
+        match no_primary.replica_for(self.database.server.replica_reads) {
+            Some(replica) if is_read => {
+                self.dialer.begin_with(replica);
+                self.read_replica(statements, longer, &no_primary.error)
+            }
+            _ => Exchange::failed(no_primary.error),
+        }
+    }
+
+    fn read_replica(
+        &mut self,
+        statements: &[String],
+        longer: Duration,
+        reason: &StoreError,
+    ) -> Exchange {
+        let exchange = self.run_unchecked(statements, longer);
+        if self.open.is_some() {
+            // A search may take this long, which is too much for each read of a command.
+            self.reads_replica_until = Some(clock::now() + self.dialer.limits.connect);
+            self.advise(Some(format!(
+                "this is a replica's data, which may be out of date: {reason}"
+            )));
+        }
+        exchange
+    }
+
+    fn run_unchecked(&mut self, statements: &[String], longer: Duration) -> Exchange {
+        match self.run_here(statements, longer, ReadOnlyCheck::Never) {
+            Ok(exchange) => exchange,
+            Err(ReadOnlyServer) => {
+                Exchange::failed(StoreError::ReadOnly(format!("{self} is read-only")))
+            }
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The checks of `dblock doctor` for a primary with replicas. Pure.
+
+use std::time::Duration;
+
+use crate::store::mysql::facts::{ServerFacts, is_galera};
+use crate::store::{Finding, REPLICA};
+
+/// Three times what a semi-synchronous primary waits by default. The hosts of a URL share it.
+const ADVISED_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl ServerFacts {
+    pub(super) fn is_replica(&self) -> bool {
+        self.has_source || self.number("slaves_running").is_some_and(|count| count > 0)
+    }
+
+    /// Returns whether the server may hold a commit back for longer than dblock waits.
+    pub(super) fn commits_may_time_out(&self) -> bool {
+        let needed = ADVISED_TIMEOUT.min(self.semi_sync_timeout().saturating_mul(3));
+        self.semi_sync("enabled") == Some("ON") && self.connect_timeout < needed
+    }
+
+    pub(super) fn account_ignores_read_only(&self) -> bool {
+        let super_suffices = !self.is_mariadb() || self.is_older_than([10, 11]);
+        self.has_privilege("READ_ONLY ADMIN")
+            || self.has_privilege("CONNECTION_ADMIN")
+            || (super_suffices && self.has_privilege("SUPER"))
+    }
+
+    fn has_privilege(&self, name: &str) -> bool {
+        let mut privileges = self.global_privileges.iter();
+        privileges.any(|privilege| privilege == name || privilege == "ALL PRIVILEGES")
+    }
+
+    /// Returns a value of semi-synchronous replication, which has an old and a new name.
+    fn semi_sync(&self, name: &str) -> Option<&str> {
+        self.get(&format!("rpl_semi_sync_master_{name}"))
+            .or_else(|| self.get(&format!("rpl_semi_sync_source_{name}")))
+    }
+
+    fn semi_sync_timeout(&self) -> Duration {
+        let millis = self.semi_sync("timeout").and_then(|text| text.parse().ok());
+        Duration::from_millis(millis.unwrap_or_default())
+    }
+}
+
+pub(super) fn replicas(facts: &ServerFacts) -> Finding {
+    // Only MariaDB has this counter, which needs no privilege.
+    let counter = facts.number("slaves_connected");
+    let can_know = counter.is_some() || facts.has_privilege("PROCESS");
+    let count = match facts.replicas.max(counter.unwrap_or(0)) {
+        0 if can_know => return Finding::fine("replication", "no replicas are connected"),
+        0 => {
+            let seen = "cannot know whether there are replicas without the privilege PROCESS";
+            return Finding::fine("replication", seen);
+        }
+        1 => "1 replica".to_owned(),
+        count => format!("{count} replicas"),
+    };
+    let is_synced = facts.semi_sync("status") == Some("ON");
+    let clustered = is_galera(&facts.values) || facts.member.is_some();
+    let timeout = facts.semi_sync_timeout().as_millis();
+    let seen = match (is_synced, clustered) {
+        (true, _) => format!("{count}, semi-synchronous unless none responds within {timeout} ms"),
+        (false, true) => format!("{count} in a cluster"),
+        (false, false) => format!("{count}, asynchronous"),
+    };
+    Finding::fine("replication", seen).warn_if(
+        !is_synced && !clustered,
+        "a failover loses commits that the replica has not received: a lock can be granted again \
+         while the first job runs",
+        "enable semi-synchronous replication, or use a cluster; let the jobs check their fencing \
+         tokens when they write",
+    )
+}
+
+pub(super) fn writable_replica(_: &ServerFacts) -> Finding {
+    Finding::warning(
+        REPLICA,
+        "the server replicates from another, but is not read-only; no test lock was taken",
+        "dblock takes it for a primary, and a lock that is written to a replica can stop its \
+         replication",
+        "unless this is the server that your applications write to, set read_only=ON on it",
+    )
+}
+
+pub(super) fn short_timeout(facts: &ServerFacts) -> Finding {
+    Finding::warning(
+        "timeout",
+        format!(
+            "a commit may wait {} for a replica, and connect-timeout is {}",
+            humantime::format_duration(facts.semi_sync_timeout()),
+            humantime::format_duration(facts.connect_timeout)
+        ),
+        "when the replica stops, a lock can be granted after dblock has given up: the job does not \
+         run, and its key is busy for a TTL",
+        "add this to config.toml:\nconnect-timeout = \"30s\"",
+    )
+}
+
+pub(super) fn unbound_account(_: &ServerFacts) -> Finding {
+    Finding::warning(
+        "account",
+        "read_only does not bind this account",
+        "if a URL with one host leads to a replica, that grants locks too, and two jobs can run",
+        "give the jobs the account that 'dblock init --print-sql' creates",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Severity::{Ok, Warning};
+    use crate::store::mysql::facts::facts;
+
+    #[test]
+    fn only_asynchronous_replicas_get_a_warning() {
+        let severity = |count, values: &[(&str, &str)]| {
+            let mut facts = facts(values);
+            facts.replicas = count;
+            replicas(&facts).severity
+        };
+        assert_eq!(severity(0, &[]), Ok);
+        assert_eq!(severity(2, &[]), Warning);
+        assert_eq!(severity(0, &[("slaves_connected", "1")]), Warning);
+        assert_eq!(severity(2, &[("rpl_semi_sync_source_status", "ON")]), Ok);
+    }
+
+    #[test]
+    fn an_account_that_sees_no_sessions_cannot_rule_out_replicas() {
+        let mut mysql = facts(&[]);
+        assert!(replicas(&mysql).seen.starts_with("cannot know"));
+        mysql.global_privileges.push("PROCESS".to_owned());
+        assert_eq!(replicas(&mysql).seen, "no replicas are connected");
+    }
+
+    #[test]
+    fn the_privileges_that_override_read_only_depend_on_the_server() {
+        for (version, privilege, expected) in [
+            ("8.4.0", "SUPER", true),
+            ("8.4.0", "CONNECTION_ADMIN", true),
+            ("8.4.0", "PROCESS", false),
+            ("10.5.1-MariaDB", "SUPER", true),
+            ("10.11.2-MariaDB", "SUPER", false),
+            ("10.11.2-MariaDB", "READ_ONLY ADMIN", true),
+            ("10.11.2-MariaDB", "ALL PRIVILEGES", true),
+        ] {
+            let mut facts = facts(&[("version", version)]);
+            facts.global_privileges.push(privilege.to_owned());
+            assert_eq!(
+                facts.account_ignores_read_only(),
+                expected,
+                "{version} {privilege}"
+            );
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Finding the host that accepts writes.
+//!
+//! Waiting for a replica to refuse is not enough. It answers every read, however far behind it is,
+//! and `read_only` does not bind an account with all privileges. So the settings of each packet
+//! fail on a read-only server, before any statement is executed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mysql::MySqlError;
+
+use crate::store::net::Dialer;
+use crate::store::{ReplicaReads, StoreError};
+
+/// The condition for a read-only server. It compares text, because `read_only` has several levels
+/// in MariaDB 12.
+pub(super) const IS_READ_ONLY: &str = "CONCAT(@@global.read_only) NOT IN ('0','OFF') \
+    OR CONCAT(@@global.innodb_read_only) NOT IN ('0','OFF')";
+
+/// Part of the error to the settings from a read-only server.
+pub(super) const NEEDS_PRIMARY: &str = "A_SERVER_THAT_ACCEPTS_WRITES";
+
+/// Returns whether an error to the settings says that the server is read-only.
+pub(super) fn is_from_replica(error: &MySqlError) -> bool {
+    error.code == 1231 && error.message.contains(NEEDS_PRIMARY)
+}
+
+/// Returns whether an error to the settings may mean that a server or a proxy cannot evaluate
+/// [`IS_READ_ONLY`]. A temporary error must not count, because a replica can have one too.
+pub(super) fn rejects_question(error: &MySqlError) -> bool {
+    // Bad syntax, a proxy's own error, a forbidden command, an unknown variable, a missing
+    // privilege, an unsupported feature, a variable of another scope.
+    matches!(error.code, 1064 | 1105 | 1148 | 1193 | 1227 | 1235 | 1238)
+}
+
+/// Returns whether a packet of dblock's changes no row.
+pub(super) fn only_reads(statements: &[String]) -> bool {
+    statements.iter().all(|statement| {
+        let statement = statement.trim_start_matches('(');
+        statement.starts_with("SELECT ") || statement.starts_with("SHOW ")
+    })
+}
+
+/// One pass over the hosts of a URL. Hosts are named by their indexes.
+#[derive(Debug, Default)]
+pub(super) struct PrimarySearch {
+    replicas: BTreeSet<usize>,
+    /// The hosts at which the login has failed.
+    failures: BTreeMap<usize, StoreError>,
+}
+
+impl PrimarySearch {
+    /// Moves the dialer on from a read-only host. Fails once every host has been tried.
+    pub(super) fn leave_replica(&mut self, dialer: &mut Dialer) -> Result<(), NoPrimary> {
+        self.failures.extend(dialer.take_failed_hosts());
+        self.replicas.insert(dialer.host());
+        self.failures
+            .retain(|host, _| !self.replicas.contains(host));
+        dialer.leave_read_only();
+        if self.replicas.len() + self.failures.len() < dialer.server.address.count() {
+            return Ok(());
+        }
+        Err(NoPrimary {
+            error: self.error(dialer),
+            first_replica: self.replicas.first().copied().unwrap_or_default(),
+            all_hosts_answer: self.failures.is_empty(),
+        })
+    }
+
+    fn error(&self, dialer: &Dialer) -> StoreError {
+        let name = |host: &usize| dialer.server.only(*host).to_string();
+        let replicas = Vec::from_iter(self.replicas.iter().map(name));
+        let mut text = match &replicas[..] {
+            [one] => format!("{one} is read-only"),
+            all => format!("{} are read-only", all.join(" and ")),
+        };
+        if self.failures.is_empty() {
+            text += "; wait for the failover to end, or list the primary in the URL";
+        }
+        for (host, error) in &self.failures {
+            // The error of a login names the whole list of hosts.
+            let all_hosts = dialer.server.to_string();
+            text += "; ";
+            text += &error.to_string().replace(&all_hosts, &name(host));
+        }
+        if self.failures.values().any(StoreError::is_retryable) {
+            // Callers retry this kind: the primary may return, or a replica may take its place.
+            StoreError::Transient(text)
+        } else {
+            StoreError::ReadOnly(text)
+        }
+    }
+}
+
+/// The result of a search in which no host was writable.
+#[derive(Debug)]
+pub(super) struct NoPrimary {
+    pub(super) error: StoreError,
+    first_replica: usize,
+    all_hosts_answer: bool,
+}
+
+impl NoPrimary {
+    /// Returns the host that may answer a read instead.
+    pub(super) fn replica_for(&self, reads: ReplicaReads) -> Option<usize> {
+        let is_allowed = match reads {
+            ReplicaReads::Never => false,
+            ReplicaReads::IfAllHostsAnswer => self.all_hosts_answer,
+            ReplicaReads::EvenInOutage => true,
+        };
+        is_allowed.then_some(self.first_replica)
+    }
+}
