@@ -2221,7 +2221,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__run)
-            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --on-success --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --once --order --shared --grace --trigger --at-most-once --prefer --help"
+            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --kill-mode --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --on-success --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --once --order --shared --grace --trigger --at-most-once --prefer --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2349,6 +2349,13 @@ _dblock() {
                     ;;
                 --kill-after)
                     COMPREPLY=("${cur}")
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o nospace
+                    fi
+                    return 0
+                    ;;
+                --kill-mode)
+                    COMPREPLY=($(compgen -W "all mixed" -- "${cur}"))
                     if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
                         compopt -o nospace
                     fi
@@ -2729,7 +2736,7 @@ _dblock_or_key() {
     fi
     case $previous in
         -k | --key) is_key=1 ;;
-        --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
+        --at-least | --busy-exit | --command | --config | --connect-timeout | --defaults-extra-file | --defaults-file | --defaults-group-suffix | --every | --for | --format | --grace | --host | --html | --keep | --key | --kill-after | --kill-mode | --leftovers | --limit | --lock-delay | --log-format | --match | --max-age | --max-held | --max-skips | --min-left | --name | --note | --on-busy | --on-failure | --on-lost | --on-success | --once-per | --order | --output | --owner | --prefer | --prefix | --reason | --report | --server-public-key-path | --since | --slot | --slot-by | --slots | --ssl-ca | --ssl-cert | --ssl-key | --ssl-mode | --success-exit | --timeout | --tries | --trigger | --ttl | --url | --wait | --wake | --while-pid | -E | -k | -o | -t | -w) ;;
         *)
             case $command in
                 status | history | metrics | force-release | block | unblock | resolve | retire | check | renew | release)

@@ -63,6 +63,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the 
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, give up after N failed runs per due time; default: every host tries' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l success-exit -d 'Exit statuses that count as a success besides 0, such as 1,24' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-mode -d 'Which processes of the job get a request to stop; SIGKILL always goes to all' -r -f -a "all\t'All at once, as a shell script needs it'
+mixed\t'The first process, and the others once that has ended: for a program that stops its own children'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l timeout -d 'Stop the job if it takes longer than D, and exit with status 124' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l leftovers -d 'What to do with processes left in the job\'s process group when its first process ends' -r -f -a "wait\t'Keep the lock until they end'
 kill\t'Terminate them'

@@ -52,7 +52,9 @@ pub use maintenance::{
 pub(crate) use maintenance::{BlockOptions, InitOptions, ResolveArgs, WithPattern};
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
 pub use run::LeftoversArg;
-pub(crate) use run::{OPTIONS_OF_EVERY, RunOptions, TriggerArg, advice_on_missing_every};
+pub(crate) use run::{
+    KillModeArg, OPTIONS_OF_EVERY, RunOptions, TriggerArg, advice_on_missing_every,
+};
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
 pub(crate) use stray_word::StrayWord;

@@ -48,6 +48,9 @@ pub(crate) struct RunOptions {
     /// Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
     pub kill_after: Option<Duration>,
+    /// Which processes of the job get a request to stop; SIGKILL always goes to all
+    #[arg(long, value_name = "HOW", value_enum, default_value_t = KillModeArg::All, help_heading = "Job")]
+    pub kill_mode: KillModeArg,
     /// Stop the job if it takes longer than D, and exit with status 124
     #[arg(long, value_name = "D", value_parser = positive_duration, help_heading = "Job")]
     pub timeout: Option<Duration>,
@@ -171,6 +174,14 @@ pub enum LeftoversArg {
     Kill,
     /// Release the lock and leave them running
     Leave,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum KillModeArg {
+    /// All at once, as a shell script needs it
+    All,
+    /// The first process, and the others once that has ended: for a program that stops its own children
+    Mixed,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -131,7 +131,7 @@ impl Eviction<'_> {
             };
             let left = |(row, end): &Awaited<'_>| end.map_or(row.remaining, |at| at - clock::now());
             let left = rough(stopping.iter().map(left).max().unwrap_or_default());
-            let line = format!("free within {left}, waiting for {who} to stop");
+            let line = format!("free within {left}, waiting for {who} to notice and stop the job");
             self.progress.update(&line);
             let is_interrupted = match &interrupt {
                 Some(interrupt) => interrupt.wait(pause),

@@ -1,5 +1,7 @@
 //! `dblock init`: creates the tables, or checks existing ones.
 
+use std::time::Duration;
+
 use anyhow::Error;
 
 use super::session::Session;
@@ -7,7 +9,11 @@ use crate::cli::InitOptions;
 use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::output;
-use crate::store::{self, Feature, Initialized, Requirement, Severity};
+use crate::store::{self, Feature, Initialized, Requirement, Severity, StoreError};
+use crate::system::clock;
+
+/// The pause between two attempts to reach a server.
+const RETRY: Duration = Duration::from_millis(500);
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
@@ -20,8 +26,7 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
             return Err(ConfigError::Usage(why).into());
         }
     }
-    // Concurrent calls may deadlock on the server; a retry is harmless.
-    let state = session.ask(|store| store.init())?;
+    let state = create_tables(&mut session, args.store.connect_timeout.unwrap_or_default())?;
     report(&mut session, state)?;
     if args.trim_history {
         session.ask(|store| store.enable_trimming())?;
@@ -30,6 +35,23 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
         session.console.warn(&text);
     }
     Ok(Exit::SUCCESS)
+}
+
+/// Waits up to `patience` for a server that is still starting, as beside a new container.
+fn create_tables(session: &mut Session, patience: Duration) -> Result<Initialized, Error> {
+    let give_up = clock::now() + patience;
+    loop {
+        // Concurrent calls may deadlock on the server; a retry is harmless.
+        let error = match session.ask(|store| store.init()) {
+            Ok(state) => return Ok(state),
+            Err(error) => error,
+        };
+        let is_unreachable = matches!(error.downcast_ref(), Some(StoreError::Unreachable(_)));
+        if !is_unreachable || clock::now() + RETRY >= give_up {
+            return Err(error);
+        }
+        clock::pause(RETRY);
+    }
 }
 
 /// Says what has been done, and what is still missing. Locks work, so neither changes the status.

@@ -134,6 +134,16 @@ impl Refused {
                 reason: None,
                 ..Self::error(Exit::Signal(sig.number()), String::new())
             },
+            // `--wait` begins to count only once the store has answered.
+            Refusal::Failed(StoreError::Unreachable(why))
+                if claim.wait_limit != WaitLimit::None && !why.contains("--connect-timeout") =>
+            {
+                Self {
+                    advice: "; to wait for a store that is starting, raise --connect-timeout"
+                        .to_owned(),
+                    ..StoreError::Unreachable(why).into()
+                }
+            }
             Refusal::Failed(error) => error.into(),
             Refusal::ThreadDied => {
                 let why = "internal error: the store thread has died";
@@ -184,7 +194,11 @@ impl Refused {
             };
             return Self { kind, exit, ..busy };
         }
-        let mut refused = Self::of(refusal, claim);
+        let mut refused = match refusal {
+            // A scheduled start has waited for the store, whatever its timeout.
+            Refusal::Failed(error) => error.into(),
+            other => Self::of(other, claim),
+        };
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
         if remarks.is_obstacle_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;

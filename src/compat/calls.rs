@@ -115,7 +115,8 @@ impl Reply {
             call::Reply::Skipped(result) => Self::Skipped(result),
             call::Reply::Forgot(result) => Self::Forgot(result),
             call::Reply::Gone => Self::Gone,
-            // These two do not occur: `obtain` takes neither a schedule nor a condition.
+            // These do not occur: `obtain` takes neither a schedule nor a condition, and holds no lease.
+            call::Reply::Peeked { .. } => Self::Looked(Ok(Vec::new())),
             call::Reply::CheckedIn(result) => Self::Logbook(result.map(Some)),
             call::Reply::MarkChecked(result) => Self::Looked(result.map(|_| Vec::new())),
         }

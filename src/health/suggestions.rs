@@ -151,11 +151,19 @@ impl<'a> Rerun<'a> {
         if command.is_some() && facts.schedule.is_some() {
             effect += &format!("; {}", precautions(facts));
         }
-        let diagnosis = match (command, facts.schedule) {
+        let mut diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
             (None, Some(_)) => Diagnosis::new(kind, headline, "run its crontab line by hand"),
             (None, None) => Diagnosis::new(kind, headline, "start the job again"),
         };
+        if facts.schedule.is_none() {
+            // No later due time ends this problem, and nobody may ever use the key again.
+            diagnosis = diagnosis.and(FollowUp::new(
+                "or",
+                "if it need not run again",
+                resolve(facts),
+            ));
+        }
         if effect.is_empty() {
             diagnosis
         } else {
@@ -164,17 +172,23 @@ impl<'a> Rerun<'a> {
     }
 }
 
+fn resolve(facts: Facts<'_>) -> NextStep {
+    NextStep::Command(facts.suggester.on_key("resolve", facts.key) + " --reason TEXT")
+}
+
 /// Adds what a person can do once they know how far a job with `--at-most-once` had got.
 fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun: Option<String>) -> Diagnosis {
-    let resolve = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
-    let resolve = NextStep::Command(resolve);
     let rerun = match rerun {
         Some(command) => NextStep::Command(command),
         None => NextStep::Sentence("run its crontab line with --trigger manual".to_owned()),
     };
     let rerun = FollowUp::new("if safe", "if it is safe to run it again", rerun);
     diagnosis
-        .and(FollowUp::new("if done", "once the work is done", resolve))
+        .and(FollowUp::new(
+            "if done",
+            "once the work is done",
+            resolve(facts),
+        ))
         .and(rerun.with_effect(SET_VARIABLES))
 }
 

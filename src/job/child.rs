@@ -15,6 +15,7 @@
 //! This module must not depend on leases.
 
 mod capture;
+mod inner_jobs;
 mod launch;
 mod targets;
 
@@ -27,6 +28,7 @@ use nix::libc;
 use nix::unistd::{Pid, getpid};
 
 pub(crate) use self::capture::{CaptureError, capture};
+pub(super) use self::inner_jobs::{GUARD_NAME, SPARE_NAME};
 pub use self::launch::{Helper, JobSpec, replace};
 pub(crate) use self::launch::{call, output_of};
 pub(crate) use self::targets::Targets;
@@ -128,7 +130,7 @@ impl Job {
             self.targets.include_whole_tree();
             let tree = self.survey();
             self.targets.forward(sig);
-            self.ask_the_rest_to_stop(&tree, &[sig]);
+            self.ask_the_rest_to_stop(&tree, &[sig], &HashSet::new());
         } else {
             self.targets.forward(sig);
         }
@@ -163,18 +165,24 @@ impl Job {
         !self.foreign.is_empty()
     }
 
-    /// Sends termination signals that the group has had to the other processes of a survey.
-    pub(crate) fn ask_the_rest_to_stop(&self, tree: &[Entry], stop_signals: &[Sig]) {
+    /// Sends termination signals that the group has had to the other processes of a survey, apart from
+    /// those that were `asked` before. Continues all that are stopped.
+    pub(crate) fn ask_the_rest_to_stop(
+        &self,
+        tree: &[Entry],
+        stop_signals: &[Sig],
+        asked: &HashSet<Pid>,
+    ) {
+        let new = || tree.iter().filter(|entry| !asked.contains(&entry.pid));
         for sig in stop_signals {
-            let strays = tree.iter().filter(|entry| entry.group != self.leader);
+            let inner_jobs = inner_jobs::processes(tree, *sig);
+            let strays = new()
+                .filter(|entry| entry.group != self.leader && !inner_jobs.contains(&entry.pid));
             processes::signal_all(strays, sig.number());
         }
-        if !stop_signals.is_empty() {
-            // A stopped process receives only SIGKILL until it is continued.
-            let current = tree.iter().filter_map(Entry::again);
-            let stopped = Vec::from_iter(current.filter(Entry::is_stopped));
-            processes::signal_all(&stopped, libc::SIGCONT);
-        }
+        // A stopped process receives only SIGKILL until it is continued.
+        let stopped = Vec::from_iter(new().filter_map(Entry::again).filter(Entry::is_stopped));
+        processes::signal_all(&stopped, libc::SIGCONT);
     }
 
     /// Continues stopped processes.

@@ -15,7 +15,7 @@ mod vocabulary;
 
 use std::time::Duration;
 
-pub(crate) use self::vocabulary::{Action, Event, Leftovers, Naming, Note, RunPlan};
+pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Naming, Note, RunPlan};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
 use crate::lease::hold::{HeldLease, Renewal, StoreRequest};
@@ -88,6 +88,8 @@ pub(crate) struct Supervisor {
     stopped_by: Option<Sig>,
     /// Whether a signal has asked dblock to stop, so that somebody waits for its exit.
     was_asked_to_stop: bool,
+    /// The request to stop that only the first process has had so far.
+    signal_for_the_rest: Option<Sig>,
 }
 
 impl Supervisor {
@@ -107,6 +109,7 @@ impl Supervisor {
             stop_forwarded_at: None,
             stopped_by: None,
             was_asked_to_stop: false,
+            signal_for_the_rest: None,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
@@ -269,13 +272,13 @@ impl Supervisor {
                 self.lease.reconfirm(now)
             }
             RunPhase::Running if sig.asks_to_stop() => {
-                actions.push(Action::Forward(sig));
+                actions.push(self.forward_stop_signal(sig));
                 self.stopped_by = self.stopped_by.or(Some(sig));
                 self.begin_stop(StopReason::Signal, now + self.plan.kill_after);
             }
             RunPhase::Stopping(Stopping { kill_at, .. }) if sig.asks_to_stop() => {
-                actions.push(Action::Forward(sig));
                 *kill_at = (now + (*kill_at - now) / 2).min(*kill_at);
+                actions.push(self.forward_stop_signal(sig));
             }
             RunPhase::Running | RunPhase::Stopping(_) => {
                 actions.push(Action::Forward(sig));
@@ -287,6 +290,27 @@ impl Supervisor {
             RunPhase::Over(_) if sig.asks_to_stop() => self.lease.hurry(),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
         }
+    }
+
+    /// Returns whether a request to stop goes to the first process alone. If the lease is another's,
+    /// a successor may be running, so no process may go on with its work.
+    fn spares_the_rest(&self) -> bool {
+        self.plan.kill_mode == KillMode::Mixed && self.ended.is_none() && !self.lease.is_taken()
+    }
+
+    fn forward_stop_signal(&mut self, sig: Sig) -> Action {
+        self.stop_first(sig).unwrap_or(Action::Forward(sig))
+    }
+
+    fn terminate(&mut self) -> Action {
+        self.stop_first(Sig::Term)
+            .unwrap_or(Action::Terminate(Scope::Tree))
+    }
+
+    /// Returns the request for the first process, or `None` if all processes have to get it.
+    fn stop_first(&mut self, sig: Sig) -> Option<Action> {
+        self.signal_for_the_rest = self.spares_the_rest().then_some(sig);
+        self.signal_for_the_rest.map(Action::StopFirst)
     }
 
     fn renewal(&mut self, attempt: Renewal, now: Tick, actions: &mut Vec<Action>) {
@@ -350,7 +374,7 @@ impl Supervisor {
         };
         actions.push(Action::Say(Note::Stopping(loss.clone())));
         if kill_at > now {
-            actions.push(Action::Terminate(Scope::Tree));
+            actions.push(self.terminate());
         }
         self.begin_stop(StopReason::Lost(loss), kill_at);
     }
@@ -447,8 +471,11 @@ impl Supervisor {
                 if !is_loss && let Some(loss) = self.lease.loss(now).cloned() {
                     self.lost(loss, now, actions);
                 } else if timed_out && matches!(self.phase, RunPhase::Running) {
-                    actions.push(Action::Terminate(Scope::Tree));
+                    actions.push(self.terminate());
                     self.begin_stop(StopReason::Timeout, now + self.plan.kill_after);
+                }
+                if !self.spares_the_rest() {
+                    actions.extend(self.signal_for_the_rest.take().map(Action::Forward));
                 }
                 self.kill(now, actions);
                 if self.report_at.take_if(|moment| now >= *moment).is_some() {
@@ -460,6 +487,7 @@ impl Supervisor {
         while let Some(step) = self.lease.next_step(now) {
             actions.extend(match step {
                 StoreRequest::Renew => Some(Action::Renew),
+                StoreRequest::Peek(deadline) => Some(Action::Peek(deadline)),
                 StoreRequest::Release(end) => Some(Action::Release(end)),
                 StoreRequest::ForgetRefusals => Some(Action::ForgetRefusals),
                 StoreRequest::Record => self.outcome().cloned().map(Action::Record),

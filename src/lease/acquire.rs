@@ -295,6 +295,7 @@ impl Acquisition {
             | Reply::Released(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)
+            | Reply::Peeked { .. }
             | Reply::Forgot(_) => Step::Wait,
         }
     }

@@ -29,6 +29,8 @@ pub(crate) enum Call {
     CheckMark(Box<MarkCheck>),
     /// Extend the lease.
     Renew(Grant, Ttl),
+    /// Read the lease's row by this deadline, if that takes no login.
+    Peek(Grant, Tick),
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
     /// Record the end of a scheduled run in its schedule, then release the lease. The store may keep
@@ -65,6 +67,8 @@ pub(crate) enum Reply {
     MarkChecked(Result<Option<Box<Mark>>>),
     /// To [`Call::Renew`].
     Renewed(Result<Renewed>),
+    /// To [`Call::Peek`]: whether the row was read, and is revoked or gone.
+    Peeked { seems_lost: bool },
     /// To [`Call::Release`], [`Call::FinishScheduled`] and [`Call::FinishOnce`].
     Released(Result<Released>),
     /// To [`Call::Record`], [`Call::KeepOutput`] and [`Call::KeepContext`].
@@ -99,6 +103,12 @@ impl Call {
             Self::CheckIn(start) => Reply::CheckedIn(store.check_in(&start).map(Box::new)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
+            Self::Peek(grant, deadline) => {
+                let is_intact = |row: &Holder| row.grant == grant && row.revocation.is_none();
+                let rows = store.peek(&grant.key, deadline);
+                let seems_lost = rows.is_some_and(|rows| !rows.iter().any(is_intact));
+                Reply::Peeked { seems_lost }
+            }
             Self::Release(grant, end, entry) => {
                 Reply::Released(release(store, &grant, end, entry.as_deref()))
             }

@@ -76,6 +76,8 @@ pub(crate) enum LeaseEnd {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum StoreRequest {
     Renew,
+    /// Read the row by this deadline, to learn of a revocation before the next renewal.
+    Peek(Tick),
     Release(End),
     /// Let the next call send a password again that was refused.
     ForgetRefusals,
@@ -160,6 +162,8 @@ pub(crate) struct HeldLease {
     prove_from: Tick,
     /// When the next renewal is due; `None` while one is in flight, or if the row is not ours.
     renew_at: Option<Tick>,
+    /// When the last call that showed the row was sent; `None` while a read is in flight.
+    row_seen_at: Option<Tick>,
     failures: u32,
     last_error: Option<String>,
     last_try: LastTry,
@@ -187,6 +191,7 @@ impl HeldLease {
             sent,
             prove_from: sent,
             renew_at: Some(if fresh { plan.line.renew_at(sent) } else { now }),
+            row_seen_at: Some(sent),
             failures: 0,
             last_error: None,
             last_try: LastTry::default(),
@@ -288,6 +293,11 @@ impl HeldLease {
         self.plan.line.expires_at(self.sent)
     }
 
+    /// Returns whether the store has said that the lease is gone or another's.
+    pub(crate) fn is_taken(&self) -> bool {
+        matches!(self.lost, Some(Loss::Taken(_)))
+    }
+
     /// Returns whether others may have been granted the key.
     pub(crate) fn may_be_taken(&self, now: Tick) -> bool {
         self.gone || now >= self.expires_at()
@@ -305,7 +315,10 @@ impl HeldLease {
     pub(crate) fn wake_at(&self) -> Option<Tick> {
         let moments = match &self.phase {
             LeasePhase::Proving { by } => [self.renew_at, Some(*by)],
-            LeasePhase::Held => [self.renew_at, self.lost.is_none().then(|| self.lost_at())],
+            LeasePhase::Held => [
+                self.peek_at().or(self.renew_at),
+                self.lost.is_none().then(|| self.lost_at()),
+            ],
             LeasePhase::Releasing(releasing) => [releasing.retry_at, Some(releasing.give_up)],
             LeasePhase::Leaving | LeasePhase::Done => [None, None],
         };
@@ -322,6 +335,7 @@ impl HeldLease {
             Reply::Renewed(Err(error)) => return self.renewal_failed(&error, now),
             Reply::Renewed(Ok(Renewed::Lost(rows))) => self.taken(rows, now),
             Reply::Renewed(Ok(Renewed::Revoked(revocation))) => self.revoked(revocation, now),
+            Reply::Peeked { seems_lost } => self.peeked(seems_lost, sent, now),
             Reply::Released(answer) => self.released(answer, now),
             Reply::Gone => self.thread_died(now),
             Reply::Acquired(_)
@@ -410,6 +424,14 @@ impl HeldLease {
         {
             return Some(StoreRequest::ForgetRefusals);
         }
+        if let (Some(peek_at), Some(renew_at)) = (self.peek_at(), self.renew_at)
+            && (peek_at..renew_at).contains(&now)
+        {
+            self.row_seen_at = None;
+            return Some(StoreRequest::Peek(
+                self.plan.line.peek_deadline(renew_at, now),
+            ));
+        }
         match &mut self.phase {
             LeasePhase::Proving { .. } | LeasePhase::Held => {
                 self.renew_at.take_if(|moment| now >= *moment)?;
@@ -448,10 +470,27 @@ impl HeldLease {
         (now >= due_at).then_some(limit)
     }
 
+    /// Returns when to read the row. That is always before the next renewal.
+    fn peek_at(&self) -> Option<Tick> {
+        let is_healthy =
+            matches!(self.phase, LeasePhase::Held) && self.lost.is_none() && self.failures == 0;
+        let moment = self.plan.line.peek_at(self.row_seen_at?, self.renew_at?);
+        moment.filter(|_| is_healthy)
+    }
+
+    /// A read decides nothing, because it may come from a replica. It only brings the renewal forward.
+    fn peeked(&mut self, seems_lost: bool, sent: Tick, now: Tick) {
+        self.row_seen_at = Some(sent);
+        if seems_lost {
+            self.renew_at = self.renew_at.map(|moment| moment.min(now));
+        }
+    }
+
     fn renewed(&mut self, sent: Tick, now: Tick) -> Renewal {
         let took = now - sent;
         self.reject_if_expired(now);
         self.sent = self.sent.max(sent);
+        self.row_seen_at = Some(self.sent);
         self.renew_at = Some(if self.is_proven() {
             self.plan.line.renew_at(self.sent).max(now)
         } else {

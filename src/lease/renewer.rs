@@ -58,6 +58,7 @@ impl Renewer {
             let grant = self.grant.clone();
             match request {
                 StoreRequest::Renew => calls.push(Call::Renew(grant, self.ttl)),
+                StoreRequest::Peek(deadline) => calls.push(Call::Peek(grant, deadline)),
                 StoreRequest::Release(end) => {
                     if !self.former.is_empty() {
                         let former = std::mem::take(&mut self.former);

@@ -56,6 +56,11 @@ impl Timeline {
     /// Shortest safety margin: time for the kernel to deliver SIGKILL to a
     /// tree of processes on a busy machine.
     const MARGIN_MIN: Duration = Duration::from_millis(100);
+    /// The longest TTL whose renewals alone show a revocation within 15 s.
+    const TTL_WITHOUT_PEEKS: Duration = Duration::from_secs(45);
+    /// With these two, a longer lease hears from the store at least every 14 s.
+    const PEEK_INTERVAL: Duration = Duration::from_secs(10);
+    const PEEK_TIME_MIN: Duration = Duration::from_secs(4);
     /// Longest default grace period.
     const GRACE_MAX: Duration = Duration::from_secs(10);
 
@@ -109,6 +114,20 @@ impl Timeline {
         let rng = sent.since_boot().subsec_nanos() % MILLI;
         let third = self.ttl / 3;
         sent + (third - (third / 10).mul_f64(f64::from(rng) / f64::from(MILLI)))
+    }
+
+    /// Returns when to read the row for a revocation, if it was last seen at `seen`. A short lease is
+    /// renewed often enough, and so is any whose renewal is near.
+    pub(crate) fn peek_at(&self, seen: Tick, renew_at: Tick) -> Option<Tick> {
+        let moment = seen + Self::PEEK_INTERVAL;
+        let is_needed =
+            self.ttl > Self::TTL_WITHOUT_PEEKS && renew_at - moment >= Self::PEEK_TIME_MIN;
+        is_needed.then_some(moment)
+    }
+
+    /// Returns when such a read is given up, so that the store is free for the renewal.
+    pub(crate) fn peek_deadline(&self, renew_at: Tick, now: Tick) -> Tick {
+        now + self.call_limit().min((renew_at - now) * 3 / 4)
     }
 
     /// Returns the pause between attempts to renew after one has failed:

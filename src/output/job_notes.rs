@@ -19,7 +19,7 @@ impl Console {
         match why {
             Naming::Leftovers => self.warn(&format_args!(
                 "the job has ended, but some of its processes are still running and hold \
-                 \"{key}\": pid {pids}"
+                 \"{key}\": pid {pids}; to leave a server running, use --leftovers leave"
             )),
             Naming::Unkillable => self.warn(&format_args!(
                 "warning: processes of the job under \"{key}\" cannot be killed: pid {pids}"

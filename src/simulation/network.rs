@@ -112,6 +112,7 @@ pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
         Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
         Call::Wait(..) => Reply::Waited(Err(error)),
+        Call::Peek(..) => Reply::Peeked { seems_lost: false },
         Call::Forget(..) | Call::ForgetRefusals => Reply::Forgot(Err(error)),
     }
 }

@@ -244,7 +244,7 @@ impl World {
                 run.calls.push_back(call);
             }
             Action::Release(end) => run.release(end, self.now),
-            Action::Terminate(_) | Action::Forward(_) => {
+            Action::Terminate(_) | Action::StopFirst(_) | Action::Forward(_) => {
                 let delay = self.dice.span(self.options.ttl.get() / 2);
                 let ended = self.dice.pick(&[Ended::Signaled(15), Ended::Exited(0)]);
                 self.stop_job(id, delay, ended);

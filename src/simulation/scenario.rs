@@ -6,7 +6,7 @@ use super::dice::Dice;
 use super::run::Run;
 use super::world::{Happening, Intervention, MILLI, Options, SECOND, World, key, time_of_day};
 use crate::job::outcome::Accepted;
-use crate::job::supervisor::{Leftovers, RunPlan};
+use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::acquire::{WaitLimit, Wanted};
 use crate::lease::hold::LeasePlan;
@@ -30,6 +30,7 @@ impl Options {
                     delays_after_loss: !terms.lock_delay.is_zero(),
                 },
                 kill_after: Timeline::fitting(ttl, None).grace(),
+                kill_mode: KillMode::All,
                 timeout: None,
                 leftovers: Leftovers::Wait,
                 accepted: Accepted::default(),
@@ -89,6 +90,7 @@ pub(super) fn contention(mut dice: Dice) -> World {
     };
     let mut options = Options::new(ttl, terms);
     options.wait_limit = dice.pick(&[WaitLimit::None, WaitLimit::For(2 * ttl), WaitLimit::Forever]);
+    options.plan.kill_mode = dice.pick(&[KillMode::All, KillMode::Mixed]);
     options.plan.leftovers = dice.pick(&[Leftovers::Wait, Leftovers::Kill, Leftovers::Leave]);
     options.plan.timeout = dice.pick(&[None, Some(ttl)]);
     let mut world = World::new(options, dice);

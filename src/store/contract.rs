@@ -15,6 +15,7 @@ use crate::lock::{
 };
 use crate::records::Mark;
 use crate::schedule::{CheckIn, Due, Schedule, ScheduleState};
+use crate::system::clock::Tick;
 
 /// A database that holds locks.
 ///
@@ -69,6 +70,12 @@ pub trait Store: Debug + Send {
     /// Returns the rows of one key, or of all keys, by key and slot. They include
     /// expired rows that nobody has taken over.
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
+
+    /// Returns the rows of a key if they can be had by the deadline, without a login or a write.
+    #[doc(hidden)]
+    fn peek(&mut self, _key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
+        None
+    }
 
     /// Returns up to `limit` rows of all keys after a position, by key and slot, like
     /// [`holders`](Store::holders). A store that may have many rows does not keep

@@ -19,6 +19,7 @@ use crate::lock::{
 };
 use crate::records::{self, Mark};
 use crate::schedule::{self, ScheduleState};
+use crate::system::clock::Tick;
 
 /// The whole state of the store.
 #[derive(Clone, Debug, Default, Hash)]
@@ -112,6 +113,10 @@ impl<A: Access> Locks for MemoryStore<A> {
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         Ok(self.0.lock().read(key, Row::holder))
+    }
+
+    fn peek(&mut self, key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
+        Locks::holders(self, Some(key)).ok()
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {

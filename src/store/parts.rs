@@ -21,6 +21,7 @@ use crate::lock::{
 use crate::records::Mark;
 use crate::schedule;
 use crate::schedule::{CheckIn, Due, ScheduleState};
+use crate::system::clock::Tick;
 
 /// A built-in store.
 pub(super) trait Backend: Locks + Waiters + Records + Admin + Link + Debug + Send {
@@ -36,6 +37,7 @@ pub(super) trait Locks {
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool>;
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()>;
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>>;
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page>;
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()>;
     fn unblock(&mut self, key: &Key) -> Result<bool>;
@@ -161,6 +163,10 @@ impl<B: Backend> Store for B {
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         Locks::holders(self, key)
+    }
+
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
+        Locks::peek(self, key, deadline)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {

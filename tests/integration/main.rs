@@ -79,7 +79,9 @@ mod store {
 }
 mod lease {
     mod loss;
+    mod revocation;
     mod slow_logins;
+    mod takeover;
     mod waiting;
 }
 mod job {
@@ -88,6 +90,7 @@ mod job {
     mod guard;
     mod nesting;
     mod slow_listing;
+    mod stopping;
     mod tree;
     mod unkillable;
 }

@@ -410,10 +410,55 @@ fn a_line_for_anacron() {
 }
 
 #[test]
+fn a_script_starts_itself_under_its_lock_whoever_calls_it() {
+    let host = Host::new(&["step-one.sh", "step-three.sh"]);
+    host.program("step-two.sh", "dblock check && echo $DBLOCK_KEY");
+    host.program("migrate.sh", recipe("A script with a lock")[0]);
+    let under = |key| format!("dblock run --key {key} --pass-credentials -- ");
+    for caller in [
+        String::new(),
+        "sh ".to_owned(),
+        under("deploy"),
+        under("migrate"),
+        under("migrate") + &under("deploy"),
+    ] {
+        let script = host.call(&format!("{caller}migrate.sh")).run();
+        script.code(0).stdout("migrate\n").quiet();
+        host.store.assert_free("migrate");
+    }
+    assert_eq!(
+        host.calls(),
+        "step-one.sh \nstep-two.sh \nstep-three.sh \n".repeat(5)
+    );
+}
+
+#[test]
+fn a_lock_lasts_across_several_ci_jobs() {
+    let host = Host::new(&["deploy.sh"]);
+    let run_job = |name: &str| {
+        let mut jobs = recipe("A lock across several")[0].split("\n\n");
+        let lines = jobs.find(|job| job.starts_with(name)).expect(name).lines();
+        let script =
+            Vec::from_iter(lines.filter_map(|line| line.strip_prefix("    - "))).join("\n");
+        host.call(&format!("set -e; touch lock.env; . ./lock.env\n{script}"))
+            .run()
+    };
+    // The first job has not got the lock.
+    run_job("unlock").code(0);
+    run_job("lock").code(0);
+    run_job("deploy").code(0);
+    assert!(host.store.left_ms("staging") > 3_600_000);
+    run_job("unlock").code(0);
+    host.store.assert_free("staging");
+    run_job("deploy").code(77);
+    assert_eq!(host.calls(), "deploy.sh \n");
+}
+
+#[test]
 fn a_script_with_a_lock_around_several_steps() {
     let steps = ["step-one.sh", "step-two.sh", "step-three.sh"];
     let host = Host::new(&steps);
-    host.program("migrate.sh", recipe("A script with a lock")[0]);
+    host.program("migrate.sh", recipe("A script with a lock")[1]);
     host.call("migrate.sh").run().code(0);
     assert_eq!(host.calls(), "step-one.sh \nstep-two.sh \nstep-three.sh \n");
     host.call("dblock run --key migrate --wait 10s -- true")

@@ -1,13 +1,8 @@
 //! What a forced release will do to each row, and how to tell the user beforehand. Pure.
 
-use std::time::Duration;
-
 use crate::lock::{Claimant, Holder, Kind, State, Waiter, Who};
 use crate::output::sentences::{note, successor};
 use crate::output::{plain, rough};
-
-/// A wait that is long enough to suggest `--now`.
-const LONG: Duration = Duration::from_secs(60);
 
 pub(super) fn has_job(row: &Holder) -> bool {
     row.state.is_live() && row.kind == Kind::Run
@@ -73,17 +68,15 @@ pub(super) fn danger(row: &Holder) -> Option<String> {
     ))
 }
 
-/// Suggests `--now` if a holder may be dead, or if finding that out would take long.
+/// Suggests `--now` if a holder may be dead.
 pub(super) fn advice(row: &Holder) -> Option<String> {
-    let host = &row.claimant.host;
-    let silent = rough(row.silent());
-    let condition = match row.state {
-        // A lease is renewed when a third of it has passed.
-        State::Held if row.silent() > row.ttl / 2 => {
-            format!("{host} has not renewed for {silent}; if it is dead")
-        }
-        _ if row.remaining > LONG => format!("if {host} is dead"),
-        _ => return None,
-    };
-    has_job(row).then(|| format!("{condition}, --now frees the key at once"))
+    // A lease is renewed when a third of it has passed.
+    let has_missed_renewal = row.state == State::Held && row.silent() > row.ttl / 2;
+    (has_job(row) && has_missed_renewal).then(|| {
+        format!(
+            "{} has not renewed for {}; if it is dead, --now frees the key at once",
+            row.claimant.host,
+            rough(row.silent())
+        )
+    })
 }

@@ -331,6 +331,7 @@ impl<'a> Runner<'a> {
             Action::Start(deadline) => return self.start(deadline).err().map(Event::NotStarted),
             Action::Extend(deadline) => self.setup.guard.extend(deadline),
             Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
+            Action::Peek(deadline) => events.ask(Call::Peek(grant.clone(), deadline)),
             Action::Release(end) => self.release(end, machine),
             Action::ForgetRefusals => events.ask(Call::ForgetRefusals),
             Action::Forward(Sig::Cont) | Action::Resume => {
@@ -338,6 +339,7 @@ impl<'a> Runner<'a> {
                 self.setup.guard.forward(Sig::Cont);
             }
             Action::Forward(sig) => self.setup.guard.forward(sig),
+            Action::StopFirst(sig) => self.setup.guard.stop_first(sig),
             Action::Terminate(scope) => self.setup.guard.terminate(scope),
             Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_timeout()),
             Action::Name(why) => {

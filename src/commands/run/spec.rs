@@ -6,14 +6,14 @@ use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
 use super::outage_mail::OutageMail;
-use crate::cli::{LeftoversArg, RunOptions, StrayWord, TriggerArg};
+use crate::cli::{KillModeArg, LeftoversArg, RunOptions, StrayWord, TriggerArg};
 use crate::commands::claim::Claim;
 use crate::commands::refusal::{Refused, RefusedStart};
 use crate::commands::session::Session;
 use crate::config;
 use crate::job::child::JobSpec;
 use crate::job::outcome::{Accepted, Outcome, Unstarted};
-use crate::job::supervisor::{Leftovers, RunPlan};
+use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::acquire::Refusal;
 use crate::lease::call::Call;
@@ -78,6 +78,10 @@ impl RunSpec {
                 },
                 timeout: args.timeout,
                 kill_after,
+                kill_mode: match args.kill_mode {
+                    KillModeArg::All => KillMode::All,
+                    KillModeArg::Mixed => KillMode::Mixed,
+                },
                 runs_once: args.once || args.every.is_some() || args.lock.once_per.is_some(),
                 accepted: Accepted::new(&args.success_exit),
                 leftovers: match args.leftovers {
@@ -280,6 +284,7 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
         ("--at-most-once", args.at_most_once),
         ("--keep-output", args.keep_output),
         ("--pass-credentials", args.pass_credentials),
+        ("--kill-mode=mixed", args.kill_mode == KillModeArg::Mixed),
         ("--leftovers=kill", args.leftovers == LeftoversArg::Kill),
         ("--leftovers=leave", args.leftovers == LeftoversArg::Leave),
     ];

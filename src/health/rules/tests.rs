@@ -225,10 +225,10 @@ fn each_trouble_has_its_word_and_its_step() {
             see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
-            start the job again (as deploy on a host that is up)
+            start the job again (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)
         ok 1d, expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)
         expired 3h, waiter
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             wait: db-1 starts next
@@ -243,7 +243,7 @@ fn each_trouble_has_its_word_and_its_step() {
             check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; if it was renamed or removed: dblock retire k)
         ok 3h, failed 2h, failed 1h
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
-            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; if it need not run again: dblock resolve k --reason TEXT)
         cron, ok 29h, unnoted, failed 5h
             FAILING: the last run failed at <5h> on web-2 (exit 3)
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; first export any variables that the job needs)

@@ -44,9 +44,16 @@ impl Targets {
 
     /// Sends a signal to the first process if it is meant for one program, and otherwise to the group.
     pub(crate) fn forward(&self, sig: Sig) {
-        if !matches!(sig, Sig::Usr1 | Sig::Usr2 | Sig::Alrm) {
+        if matches!(sig, Sig::Usr1 | Sig::Usr2 | Sig::Alrm) {
+            self.signal_first(sig);
+        } else {
             self.signal_group(sig.number());
-        } else if let GroupAddress::ByLeader = *self.group() {
+        }
+    }
+
+    /// Sends a signal to the first process, unless that has been reaped.
+    pub(crate) fn signal_first(&self, sig: Sig) {
+        if let GroupAddress::ByLeader = *self.group() {
             signals::send(self.leader, sig.number()).ok();
         }
     }

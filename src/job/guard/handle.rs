@@ -8,7 +8,7 @@ use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
 
-use crate::job::child::JobSpec;
+use crate::job::child::{JobSpec, SPARE_NAME};
 use crate::job::guard::messages::{GuardMessage, Order, Report};
 use crate::job::guard::spare;
 use crate::job::outcome::{StartFault, Unstarted};
@@ -71,7 +71,7 @@ impl Guard {
         let (own, theirs) = Channel::pair()?;
         let roster = Roster::new();
         let run = |mask| spare::run(theirs, dblock, &spec(Inherited::now(mask)), &roster);
-        let (spare, own) = fork::spawn(c"lock-spare", own, run)?;
+        let (spare, own) = fork::spawn(SPARE_NAME, own, run)?;
         Ok(Self {
             spare,
             channel: Some(own),
@@ -138,6 +138,12 @@ impl Guard {
     pub fn forward(&mut self, sig: Sig) {
         self.is_stopping |= sig.asks_to_stop();
         self.order(&Order::Forward(sig.number()));
+    }
+
+    /// Asks only the first process to stop. From then on, the job lasts until its whole tree is gone.
+    pub(crate) fn stop_first(&mut self, sig: Sig) {
+        self.is_stopping = true;
+        self.order(&Order::StopFirst(sig.number()));
     }
 
     /// Terminates processes of the job.

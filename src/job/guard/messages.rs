@@ -19,6 +19,8 @@ pub(super) enum Order {
     Deadline(Duration),
     /// Forward a signal.
     Forward(i32),
+    /// Send a request to stop to the first process alone.
+    StopFirst(i32),
     /// Terminate the group or the whole tree.
     Terminate(Scope),
     /// Kill the group or the whole tree, until nothing is left of it.

@@ -43,6 +43,8 @@ pub(super) struct Work {
     pub(super) survey: bool,
     /// The signals for the processes of that survey that are outside the job's group.
     pub(super) stop_signals: Vec<Sig>,
+    /// Whether the job has been asked to stop, so that its stopped processes have to continue.
+    pub(super) is_stop_requested: bool,
     pub(super) name_survivors: bool,
     pub(super) orphan: bool,
     pub(super) leave: bool,
@@ -68,10 +70,18 @@ struct SentryState {
     processes: usize,
     may_span_namespaces: bool,
     /// The signals that wait for a survey and any that came after them, and since when.
-    held_back: Vec<Sig>,
+    held_back: Vec<(Sig, Reach)>,
     held_back_since: Option<Tick>,
     kill: Kill,
     work: Work,
+}
+
+/// Which processes a signal is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reach {
+    /// Those that its kind is meant for. For a request to stop, that is the whole tree.
+    Usual,
+    FirstProcess,
 }
 
 /// How far the killing has come. It never goes back.
@@ -238,11 +248,16 @@ impl Sentry {
             }
             Order::Forward(number) => {
                 if let Some(sig) = Sig::from_number(number) {
-                    state.forward(sig);
+                    state.forward(sig, Reach::Usual);
+                }
+            }
+            Order::StopFirst(number) => {
+                if let Some(sig) = Sig::from_number(number) {
+                    state.forward(sig, Reach::FirstProcess);
                 }
             }
             Order::Terminate(Scope::Group) => state.targets.terminate_group(),
-            Order::Terminate(Scope::Tree) => state.forward(Sig::Term),
+            Order::Terminate(Scope::Tree) => state.forward(Sig::Term, Reach::Usual),
             Order::Kill(scope) => {
                 // Before the signals, since thousands of them take longer than dblock waits.
                 self.channel.send(&GuardMessage::Killing);
@@ -324,19 +339,20 @@ impl SentryState {
         self.kill > Kill::Group
     }
 
-    fn forward(&mut self, sig: Sig) {
+    fn forward(&mut self, sig: Sig, reach: Reach) {
         if self.is_tree_doomed() {
             return;
         }
         if sig.asks_to_stop() {
             self.targets.include_whole_tree();
-            if !self.work.stop_signals.contains(&sig) {
+            self.work.is_stop_requested = true;
+            if reach == Reach::Usual && !self.work.stop_signals.contains(&sig) {
                 self.work.stop_signals.push(sig);
             }
             self.work.survey = true;
             self.held_back_since.get_or_insert_with(clock::now);
         }
-        self.held_back.push(sig);
+        self.held_back.push((sig, reach));
         if self.held_back_since.is_none() {
             self.send_held_back();
         }
@@ -371,8 +387,11 @@ impl SentryState {
 
     fn send_held_back(&mut self) {
         self.held_back_since = None;
-        for sig in std::mem::take(&mut self.held_back) {
-            self.targets.forward(sig);
+        for (sig, reach) in std::mem::take(&mut self.held_back) {
+            match reach {
+                Reach::Usual => self.targets.forward(sig),
+                Reach::FirstProcess => self.targets.signal_first(sig),
+            }
         }
         if let Kill::TreeAfterSurvey(_) = self.kill {
             self.kill = Kill::Tree;

@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
-use crate::job::child::JobSpec;
+use crate::job::child::{GUARD_NAME, JobSpec};
 use crate::job::guard::watch;
 use crate::system::clock;
 use crate::system::fork::{self, Channel};
@@ -24,7 +24,7 @@ pub(super) fn run(
     roster: &Roster,
 ) -> io::Result<()> {
     fork::detach()?;
-    let (guard, ()) = fork::spawn(c"lock-guard", (), |_| {
+    let (guard, ()) = fork::spawn(GUARD_NAME, (), |_| {
         watch::run(channel, dblock, spec, roster)
     })?;
     fork::release_streams();

@@ -19,7 +19,6 @@ use crate::job::guard::sentry::{Sentry, Work};
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::fork::{self, Channel};
 use crate::system::processes::{self, Entry, Roster, Scope};
-use crate::system::signals::Sig;
 
 /// Pause between kills: short, because the guard itself may be killed next.
 const KILL_AGAIN: Duration = Duration::from_millis(2);
@@ -132,7 +131,7 @@ impl GuardedJob {
     /// Returns whether the job is gone.
     fn work_and_report(&mut self, work: &Work) -> io::Result<bool> {
         if work.survey {
-            self.survey(&work.stop_signals)?;
+            self.survey(work)?;
         }
         if let Some(scope) = self.sentry.killing() {
             self.killing_since.get_or_insert_with(clock::now);
@@ -149,23 +148,24 @@ impl GuardedJob {
         Ok(is_gone)
     }
 
-    /// Lists the tree, and sends these signals to its processes outside the job's group.
-    fn survey(&mut self, stop_signals: &[Sig]) -> io::Result<()> {
+    /// Lists the tree, and sends the requests to stop to its processes outside the job's group.
+    fn survey(&mut self, work: &Work) -> io::Result<()> {
         self.sentry
             .set_may_span_namespaces(self.job.may_span_namespaces())?;
         let mut asked = HashSet::new();
         // A survey can miss a process whose parent ends meanwhile. So if the group has had the
         // signals before the first one was done, there is a second.
         for _ in 0..2 {
-            let mut tree = self.job.survey();
+            let tree = self.job.survey();
             let have_signals_waited = self.sentry.surveyed(tree.len())?;
             self.sentry
                 .set_may_span_namespaces(self.job.spans_namespaces())?;
-            if stop_signals.is_empty() || self.sentry.is_tree_doomed() {
+            if !work.is_stop_requested || self.sentry.is_tree_doomed() {
                 break;
             }
-            tree.retain(|entry| asked.insert(entry.pid));
-            self.job.ask_the_rest_to_stop(&tree, stop_signals);
+            self.job
+                .ask_the_rest_to_stop(&tree, &work.stop_signals, &asked);
+            asked.extend(tree.iter().map(|entry| entry.pid));
             if have_signals_waited {
                 break;
             }

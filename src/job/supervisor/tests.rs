@@ -1,5 +1,6 @@
 //! Fixtures for the tests of the supervisor.
 
+mod kill_mode;
 mod lifecycle;
 mod loss;
 mod processes;
@@ -47,6 +48,7 @@ fn plan(timeout: Option<Duration>, leftovers: Leftovers) -> RunPlan {
             delays_after_loss: false,
         },
         kill_after: line().grace(),
+        kill_mode: KillMode::All,
         timeout,
         leftovers,
     }

@@ -52,6 +52,8 @@ pub(crate) enum Action {
     Extend(Tick),
     /// Ask the store thread to renew.
     Renew,
+    /// Ask the store thread to read the lease's row by this deadline.
+    Peek(Tick),
     /// Ask the store thread to release.
     Release(End),
     /// Let the store's next call send a password again that was refused.
@@ -61,6 +63,8 @@ pub(crate) enum Action {
     Record(Outcome),
     /// Forward a signal to the job.
     Forward(Sig),
+    /// Ask only the job's first process to stop, with this signal.
+    StopFirst(Sig),
     /// Terminate processes of the job.
     Terminate(Scope),
     /// Kill the rest of the job.
@@ -104,11 +108,20 @@ pub(crate) enum Leftovers {
     Leave,
 }
 
+/// Which processes get a request to stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum KillMode {
+    All,
+    /// The first process, and the others once that has ended.
+    Mixed,
+}
+
 /// The fixed parameters of a run.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct RunPlan {
     /// The time between TERM and KILL, as long as the lease lasts.
     pub(crate) kill_after: Duration,
+    pub(crate) kill_mode: KillMode,
     /// The lease's timeline, and what to do with its row after a loss.
     pub(crate) lease: LeasePlan,
     /// Time limit of the job.

@@ -44,6 +44,49 @@ fn renews_after_a_third_and_counts_from_the_request() {
     assert_eq!(lease.time_left(at(12_000)), Duration::from_millis(26_500));
 }
 
+fn held_for(seconds: u64) -> HeldLease {
+    let ttl = Ttl::new(Duration::from_secs(seconds)).expect("a TTL");
+    let line = Timeline::fitting(ttl, None);
+    HeldLease::begin(LeasePlan { line, ..plan() }, at(0), at(5))
+}
+
+#[test]
+fn every_lease_hears_from_the_store_within_15_seconds_and_renews_on_time() {
+    for seconds in (1..400).chain([3600, 86_400]) {
+        let mut lease = held_for(seconds);
+        let renew_at = at(0) + Duration::from_secs(seconds) / 3;
+        let kill_at = lease.kill_at();
+        let mut last = at(0);
+        while last < renew_at {
+            let now = lease.wake_at().expect("a moment");
+            assert!(now - last <= Duration::from_secs(15), "{seconds}");
+            match lease.next_step(now) {
+                Some(StoreRequest::Peek(deadline)) => {
+                    assert!(seconds > 45 && deadline < renew_at, "{seconds}");
+                    lease.answer(now, Reply::Peeked { seems_lost: false }, deadline);
+                }
+                other => assert_eq!((other, now), (Some(StoreRequest::Renew), renew_at)),
+            }
+            last = now;
+        }
+        assert_eq!(lease.kill_at(), kill_at);
+    }
+}
+
+#[test]
+fn a_read_that_shows_a_revocation_only_brings_the_renewal_forward() {
+    let mut lease = held_for(300);
+    assert_eq!(
+        lease.next_step(at(10_000)),
+        Some(StoreRequest::Peek(at(20_000)))
+    );
+    assert_eq!(lease.wake_at(), Some(at(100_000)), "a read may never end");
+    lease.answer(at(10_000), Reply::Peeked { seems_lost: true }, at(10_001));
+    assert_eq!(lease.next_step(at(10_001)), Some(StoreRequest::Renew));
+    lease.answer(at(10_001), extended(), at(10_002));
+    assert_eq!(lease.loss(at(10_002)), None);
+}
+
 /// Refuses each release, and returns when the lease gives up.
 fn refuse_each_release(mut lease: HeldLease, mut now: Tick) -> Tick {
     loop {

@@ -13,6 +13,9 @@ use crate::store::{Finding, Result};
 /// Errors mean the same as those of a [`Store`](crate::store::Store): after
 /// `Unavailable` a change may have been made, after any other it was not.
 pub(crate) trait KvBackend: Debug + Send {
+    /// Whether a holder can read its key over its own connection, without any effect on the server.
+    const CAN_PEEK: bool = true;
+
     /// Returns the dialer, which keeps the time limit of the current operation.
     fn dialer(&self) -> Option<&Dialer>;
 

@@ -31,7 +31,7 @@ use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Released, Renewed, Result,
     Revive, RunContext, StoreError, Swept, Waited,
 };
-use crate::system::clock;
+use crate::system::clock::{self, Tick};
 
 /// Number of attempts at one lead server before clients move on to the next, in case this one has
 /// a lease that its holder could not release.
@@ -402,6 +402,14 @@ impl<C: KvBackend> Locks for Quorum<C> {
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         let snapshot = self.ask(|server| server.holders(key))?;
         Ok(common(snapshot.concat(), self.majority_of(&snapshot)))
+    }
+
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
+        let silent = || Unreachable("the server has not answered".to_owned());
+        let answers = self
+            .ask(|server| server.peek(key, deadline).ok_or_else(silent))
+            .ok()?;
+        Some(common(answers.concat(), self.majority_of(&answers)))
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {

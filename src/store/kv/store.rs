@@ -371,6 +371,16 @@ impl<C: KvBackend> Locks for KvStore<C> {
         Ok(self.all(key)?.iter().flat_map(Snapshot::holders).collect())
     }
 
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
+        if !C::CAN_PEEK {
+            return None;
+        }
+        self.cells.dialer_mut()?.peek_deadline = Some(deadline);
+        let rows = self.holders(Some(key));
+        self.cells.dialer_mut()?.peek_deadline = None;
+        rows.ok()
+    }
+
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.begin();
         let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);

@@ -204,7 +204,7 @@ impl ReconnectingClient {
             Ok(open) => open,
             Err(error) => return Ok(Exchange::failed(error)),
         };
-        let deadline = clock::now() + open.call + longer;
+        let deadline = clock::now() + self.dialer.time_limit(open.call) + longer;
         let mut answers = Vec::new();
         let sent = self.send_with_settings(&mut open, statements, check, deadline, &mut answers);
         self.open = Some(open);
@@ -290,7 +290,8 @@ impl ReconnectingClient {
     ) -> mysql::Result<()> {
         // The server must give up a blocked statement before the client does, or it may execute
         // it when nobody waits any more. Its two limits add up, and are whole seconds.
-        let wait = open.call.saturating_sub(Duration::from_millis(500)) / 2;
+        let limit = self.dialer.time_limit(open.call);
+        let wait = limit.saturating_sub(Duration::from_millis(500)) / 2;
         let wait = wait.as_secs().max(1);
         let idle = self.dialer.limits.idle.as_secs().saturating_add(60);
         let idle = idle.clamp(120, 31_536_000);

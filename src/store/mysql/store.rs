@@ -26,6 +26,7 @@ use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
     Revive, SWEEP, StoreError, Swept, Waited,
 };
+use crate::system::clock::Tick;
 
 /// The error number of ER_BAD_FIELD_ERROR.
 const NO_COLUMN: &str = "1054";
@@ -191,6 +192,15 @@ impl Locks for MysqlStore {
         holders(&self.queue.ask_and_refresh(&mut self.client, query)?)
     }
 
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
+        self.client.dialer.peek_deadline = Some(deadline);
+        let answer = self
+            .client
+            .ask(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        self.client.dialer.peek_deadline = None;
+        holders(&answer.ok()?).ok()
+    }
+
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.client.page(after, limit)
     }
@@ -286,6 +296,7 @@ impl Link for MysqlStore {
     }
 
     fn rest(&mut self) {
+        self.record_predecessor();
         self.client.rest();
     }
 

@@ -66,6 +66,8 @@ pub(crate) struct Dialer {
     pub(crate) is_holding: bool,
     /// Whether the lease keeps its connection between renewals, once that is decided.
     pub(crate) stays_connected: Option<bool>,
+    /// Set during an optional read, which has to end by then and is not worth a login.
+    pub(crate) peek_deadline: Option<Tick>,
     /// The latest connection, until it has been reported.
     pub(crate) report: Option<Connected>,
     host: usize,
@@ -86,6 +88,7 @@ impl Dialer {
             limits,
             is_holding: false,
             stays_connected: None,
+            peek_deadline: None,
             report: None,
             host: 0,
             deadline: clock::now(),
@@ -99,7 +102,15 @@ impl Dialer {
     /// Starts the time limit of an operation, which may take several exchanges.
     pub(crate) fn begin(&mut self, is_holding: bool) {
         self.is_holding = is_holding;
-        self.deadline = clock::now() + self.limits.call;
+        self.deadline = clock::now() + self.time_limit(self.limits.call);
+    }
+
+    /// Returns the time for an exchange that begins now.
+    pub(crate) fn time_limit(&self, usual: Duration) -> Duration {
+        match self.peek_deadline {
+            Some(deadline) => usual.min(deadline - clock::now()),
+            None => usual,
+        }
     }
 
     pub(crate) fn deadline(&self) -> Tick {
@@ -220,6 +231,12 @@ impl Dialer {
         &mut self,
         log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
     ) -> Result<T> {
+        if self.peek_deadline.is_some() {
+            return Err(StoreError::Unreachable(format!(
+                "not connected to {}",
+                self.server
+            )));
+        }
         *self.server.last_login() = None;
         if let Some(candidates) = self.server.keyring.candidates_read_ahead() {
             match self.connect_with(&candidates?, &log_in) {

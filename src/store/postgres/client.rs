@@ -222,7 +222,7 @@ impl SqlClient for ReconnectingClient {
             Ok(open) => open,
             Err(error) => return Exchange::failed(error),
         };
-        let limit = open.call;
+        let limit = self.dialer.time_limit(open.call);
         let mut results = Vec::new();
         open.stream.set_deadline(clock::now() + limit);
         self.shared.lock().running = Some(Arc::new(open.key.clone()));

@@ -21,6 +21,7 @@ use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
     Revive, SWEEP, StoreError, Swept, Waited,
 };
+use crate::system::clock::Tick;
 
 /// The SQLSTATE of a lock timeout.
 const LOCKED: &str = "55P03";
@@ -343,6 +344,15 @@ impl Locks for PostgresStore {
         holders(&self.client.ask(query)?)
     }
 
+    fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
+        self.client.dialer.peek_deadline = Some(deadline);
+        let answer = self
+            .client
+            .ask(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        self.client.dialer.peek_deadline = None;
+        holders(&answer.ok()?).ok()
+    }
+
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.client.page(after, limit)
     }
@@ -425,6 +435,7 @@ impl Link for PostgresStore {
     }
 
     fn rest(&mut self) {
+        self.record_predecessor();
         if !self.client.database.locks_session {
             self.client.rest();
         }

@@ -23,6 +23,7 @@ use crate::lock::{
 };
 use crate::records::Mark;
 use crate::schedule::ScheduleState;
+use crate::system::clock::Tick;
 
 /// All that a backup has.
 #[derive(Clone, Debug, Default)]
@@ -198,6 +199,10 @@ impl Locks for Connection {
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         self.read(|store| Locks::holders(store, key))
+    }
+
+    fn peek(&mut self, key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
+        Locks::holders(self, Some(key)).ok()
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {

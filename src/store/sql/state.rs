@@ -2,8 +2,8 @@
 
 use std::mem;
 
-use super::packet::{Exchange, Handle};
-use super::server::{KeyRows, holders, read_as};
+use super::packet::{Exchange, Handle, StatementResult};
+use super::server::{KeyRows, holders, read_as, read_row};
 use crate::lock::{Ending, Entry, Grant, Row};
 use crate::store::Retention;
 
@@ -12,6 +12,8 @@ pub(crate) struct SqlState {
     pub(crate) retention: Retention,
     /// The history entry of an expired predecessor, until it is recorded.
     pub(crate) predecessor: Option<Entry>,
+    /// Whether that entry has had its attempt outside of a renewal or a release.
+    pub(super) has_tried_predecessor: bool,
     pub(crate) has_found_history_full: bool,
     pub(crate) decision: DecidingRead,
     pub(super) run: RunRecords,
@@ -32,10 +34,27 @@ impl SqlState {
         let schedules = rows.map(|rows| read_as(rows, Row::as_schedule));
         let may_have_schedule = !matches!(schedules, Some(Ok(none)) if none.is_empty());
         self.run.begin(may_have_schedule);
-        if let Some(row) = expired.and_then(|handle| holders(exchange.get(handle)?).ok()?.pop()) {
-            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
+        if let Some(entry) =
+            expired.and_then(|handle| ended_by_takeover(exchange.get(handle)?, rows))
+        {
+            self.predecessor = Some(entry);
+            self.has_tried_predecessor = false;
         }
     }
+}
+
+/// Returns the entry of the `expired` lease, if there is one. It is written later, but has to end with
+/// the new grant among the `rows`, or the history would show two holders.
+fn ended_by_takeover(expired: &StatementResult, rows: Option<&StatementResult>) -> Option<Entry> {
+    let (old, now) = expired.read(read_row).ok()?.pop()?;
+    let old = old.holder(now)?;
+    let rows = rows.and_then(|rows| holders(rows).ok()).unwrap_or_default();
+    let new = rows.iter().find(|row| row.grant.slot == old.grant.slot);
+    let granted_at = new.and_then(|row| row.acquired_at);
+    Some(Entry {
+        ended_at: Some(now.clock.min(granted_at.unwrap_or(i64::MAX))),
+        ..Entry::reported_by_others(&old, Ending::Expired, None)
+    })
 }
 
 /// The first read of a key's state after a grant, which decides whether the job runs.

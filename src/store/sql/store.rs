@@ -113,6 +113,19 @@ pub(in crate::store) trait SqlStore:
     /// Executes the statement that deletes old skip counters. After a failure, a later skip does it.
     fn trim_skips(&mut self, deletion: String);
 
+    /// Records the end of the lease that the grant has replaced. The first renewal may be too late for
+    /// `history --follow`, which looks only for recent ends. After a failure, the entry is left to the
+    /// renewal and the release.
+    fn record_predecessor(&mut self) {
+        let has_tried = std::mem::replace(&mut self.state().has_tried_predecessor, true);
+        if let Some(entry) = self.state().predecessor.clone().filter(|_| !has_tried) {
+            let insert = self.insert_entry(&entry);
+            if self.client().ask(insert).is_ok() {
+                self.state().predecessor = None;
+            }
+        }
+    }
+
     /// Notes a released run in its key's schedule, unless [`Amendment::EndOfRun`] has done so.
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {

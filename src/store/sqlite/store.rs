@@ -235,6 +235,16 @@ impl Locks for SqliteStore {
         self.locked(Vec::new(), |tx| tx.rows(key, Row::holder))
     }
 
+    fn peek(&mut self, key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
+        // A snapshot waits for no writer. The file stays open, or the renewal could not notice that
+        // it has been replaced.
+        let file = self.open.as_ref()?.as_ref().ok()?;
+        Transaction::run(file, &self.path, Deferred, |tx| {
+            tx.rows(Some(key), Row::holder)
+        })
+        .ok()
+    }
+
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.read(|tx| tx.page(after, limit))
     }

@@ -244,6 +244,9 @@ impl ZooKeeperBackend {
 }
 
 impl KvBackend for ZooKeeperBackend {
+    /// A read in the lease's session would prolong the lease, and another session takes a login.
+    const CAN_PEEK: bool = false;
+
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.dialer)
     }

@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::ffi::CStr;
 use std::path::Path;
 use std::{fs, io};
 
@@ -20,6 +21,10 @@ pub struct Entry {
     pub parent: Pid,
     /// Its process group.
     pub group: Pid,
+    /// Its name, which ends at the first zero.
+    name: [u8; 16],
+    /// One bit for each signal that it has a handler for.
+    caught_signals: u64,
     state: u8,
     threads: u32,
     /// In clock ticks since the boot. With the pid, it identifies the process.
@@ -48,6 +53,8 @@ impl Entry {
             pid,
             parent,
             group: getpgid(Some(pid)).ok()?,
+            name: [0; 16],
+            caught_signals: 0,
             state: HIDDEN,
             threads: 1,
             started: 0,
@@ -61,8 +68,11 @@ impl Entry {
         let fields: Vec<_> = after.split_whitespace().collect();
         // Numbered as in the manual page.
         let field = |number: usize| fields.get(number - 3);
+        let (pid, name) = before.split_once(" (")?;
         Some(Self {
-            pid: parse_pid(before.split_once(' ')?.0)?,
+            pid: parse_pid(pid)?,
+            name: std::array::from_fn(|at| name.as_bytes().get(at).copied().unwrap_or(0)),
+            caught_signals: field(34).and_then(|bits| bits.parse().ok()).unwrap_or(0),
             state: field(3)?.bytes().next()?,
             parent: parse_pid(field(4)?)?,
             group: parse_pid(field(5)?)?,
@@ -79,6 +89,15 @@ impl Entry {
             b'Z' => self.threads <= 1,
             state => matches!(state, b'X' | b'x'),
         }
+    }
+
+    pub(crate) fn has_name(&self, name: &CStr) -> bool {
+        self.name.starts_with(name.to_bytes_with_nul())
+    }
+
+    /// Returns whether the process has a handler for a signal from 1 to 31.
+    pub(crate) fn catches(&self, number: i32) -> bool {
+        self.caught_signals & (1 << (number - 1)) != 0
     }
 
     /// Reads the entry again. `None` if the process has ended.

@@ -377,10 +377,10 @@ fn the_question_says_what_a_yes_does() {
         "  stops sh -c ",
         " on web-2 (SIGTERM, then SIGKILL)",
         "  frees the key within 5m; db-2 starts next",
-        "if web-2 is dead, --now frees the key at once",
     ] {
         assert!(question.contains(text), "no {text:?} in {question}");
     }
+    assert!(!question.contains("--now"), "web-2 is alive: {question}");
     let question = asked("dblock force-release script");
     assert!(
         question.contains("at once; nobody is waiting"),

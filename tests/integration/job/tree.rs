@@ -187,7 +187,8 @@ fn timing_leftovers_are_waited_for_and_named(store: &TestStore) {
                 .split_once("--- stderr\n")
                 .map_or("", |(_, said)| said);
             let words: Vec<_> = said.split(|c: char| !c.is_ascii_digit()).collect();
-            wait::check(words.contains(&lines[0].as_str()), facts)
+            let has_advice = said.contains("--leftovers leave");
+            wait::check(words.contains(&lines[0].as_str()) && has_advice, facts)
         });
         let took = begin.elapsed();
         assert!(

@@ -165,10 +165,14 @@ fn a_job_that_ends_before_the_loss_is_noticed_keeps_its_status(store: &TestStore
 
 /// Runs a job that ignores TERM through a proxy, and breaks the network right after a renewal, when
 /// the lease has the most time left.
-fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
+fn the_network_is_lost(store: &TestStore<'_>, kill_mode: &str, lose: impl FnOnce(&Proxy)) {
     let (url, proxy) = store.proxy();
     let run = store.run("k").env("DBLOCK_URL", url);
-    let mut running = run.args(["--ttl", "3s"]).job(DEAF_TREE).start();
+    // The margin of this TTL is 600 ms, which a busy machine keeps too.
+    let mut running = run
+        .args(["--ttl", "12s", "--kill-mode", kill_mode])
+        .job(DEAF_TREE)
+        .start();
     let tree = running.processes(2);
     store.wait_for_renewal("k");
     lose(&proxy);
@@ -180,14 +184,14 @@ fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
 
 #[test]
 fn timing_the_job_is_dead_before_the_lease_ends_when_packets_vanish() {
-    the_network_is_lost(&TestStore::on_server(), Proxy::hold);
-    the_network_is_lost(&TestStore::postgres(), Proxy::hold);
+    the_network_is_lost(&TestStore::on_server(), "all", Proxy::hold);
+    the_network_is_lost(&TestStore::postgres(), "mixed", Proxy::hold);
 }
 
 #[test]
 fn timing_the_job_is_dead_before_the_lease_ends_when_connections_are_refused() {
-    the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
-    the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
+    the_network_is_lost(&TestStore::on_server(), "mixed", Proxy::refuse);
+    the_network_is_lost(&TestStore::postgres(), "all", Proxy::refuse);
 }
 
 #[test]

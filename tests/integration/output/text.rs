@@ -92,7 +92,8 @@ fn wait_for_a_dead_host_suggests_now() {
     let store = TestStore::embedded();
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     store.dblock().args(acquire).run().code(0);
-    store.query("UPDATE dblock_lock SET kind = 'run', host = 'dead'");
+    // With two thirds of its lease gone, the holder has missed a renewal.
+    store.query("UPDATE dblock_lock SET kind = 'run', host = 'dead', ttl_ms = 3 * ttl_ms");
     let force = || -> Dblock { store.dblock().args(["force-release", "--yes", "k"]) };
     let waits = force().start();
     wait::until("a word on --now", || {

@@ -1,11 +1,14 @@
 //! The lines of docs/pipelines.md.
 
 use std::fs;
+use std::time::Duration;
 
 use nix::sys::signal::Signal::SIGKILL;
 
 use super::{Host, recipe_in};
+use crate::support::ports::free_port;
 use crate::support::postgres::{Database, Postgres};
+use crate::support::store::TestStore;
 use crate::support::{PASSWORD, wait};
 
 fn line(title: &str) -> &'static str {
@@ -13,16 +16,67 @@ fn line(title: &str) -> &'static str {
 }
 
 #[test]
-fn each_version_is_migrated_once() {
+fn the_recipe_of_earlier_manuals_still_migrates_each_version_once() {
     let host = Host::new(&["migrate", "server"]);
+    let line = "dblock run --key migrate-$VERSION --once --pass-credentials -- \
+                dblock run --key migrate --wait -- ./migrate && exec ./server";
     for version in ["1", "1", "2"] {
-        let container = host.call(line("Migrate once")).env("VERSION", version);
-        container.run().code(0);
+        host.call(line).env("VERSION", version).run().code(0);
     }
     assert_eq!(
         host.calls(),
         "migrate \nserver \nserver \nmigrate \nserver \n"
     );
+}
+
+#[test]
+fn a_later_version_ends_the_problem_of_a_failed_migration() {
+    let host = Host::new(&["server"]);
+    host.program("migrate", "[ $VERSION != 2 ]");
+    let container = |version| {
+        host.call(line("Migrate once"))
+            .env("VERSION", version)
+            .run()
+    };
+    container("2").code(1);
+    container("2").code(1);
+    let alert = host.call("dblock alert").run();
+    assert!(alert.text().contains("dblock resolve migrate"), "{alert:?}");
+    container("3").code(0);
+    host.call("dblock status --check").run().code(0);
+    assert_eq!(host.calls().matches("server").count(), 1);
+}
+
+#[test]
+fn containers_wait_for_a_database_that_is_starting() {
+    let host = Host::with(TestStore::on_one_server(), &["migrate", "server"]);
+    let (url, proxy) = host.store.proxy();
+    let call = |script| host.call(script).env("DBLOCK_URL", &url);
+    for script in ["dblock init --connect-timeout 2m", line("Migrate once")] {
+        proxy.refuse();
+        let goal = proxy.connections() + 4;
+        let container = call(script).start();
+        wait::until("several attempts", || {
+            wait::check(proxy.connections() >= goal, container.facts())
+        });
+        proxy.pass();
+        container.wait().code(0);
+    }
+    assert_eq!(host.calls(), "migrate \nserver \n");
+
+    let closed = host.store.database().url_at(free_port());
+    let fails = |script| host.call(script).env("DBLOCK_URL", &closed).run().code(69);
+    fails("dblock init --connect-timeout 2s").took_at_least(Duration::from_secs(1));
+    fails("dblock run --key migrate --wait 10m -- true").one_line(&["--connect-timeout"]);
+}
+
+#[test]
+fn an_import_runs_once() {
+    let host = Host::new(&["import.sh"]);
+    for _ in 0..2 {
+        host.call(line("Do something only once")).run().code(0);
+    }
+    assert_eq!(host.calls(), "import.sh \n");
 }
 
 #[test]
@@ -98,12 +152,12 @@ fn old_build_is_not_deployed() {
 
 #[test]
 fn readers_two_locks_and_time_to_stop() {
-    let host = Host::new(&["report.sh", "reload.sh", "sync.sh", "apply.sh"]);
+    let host = Host::new(&["report.sh", "reload.sh", "sync.sh", "terraform"]);
     for title in ["Many readers", "Two locks", "Time to stop"] {
         host.call(line(title)).run().code(0).quiet();
     }
     assert_eq!(
         host.calls(),
-        "report.sh \nreload.sh \nsync.sh \napply.sh \n"
+        "report.sh \nreload.sh \nsync.sh \nterraform apply -auto-approve\n"
     );
 }

@@ -28,7 +28,7 @@ fn length() -> Duration {
 }
 
 /// The login attempts of an application on the same server.
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Logins {
     tries: u32,
     refusals: u32,
@@ -37,9 +37,11 @@ struct Logins {
 impl Logins {
     #[track_caller]
     fn assert_few_refusals(&self) {
-        let Self { tries, refusals } = *self;
-        // The connections also run out if the server is too slow to keep up with a burst.
-        assert_in_time!(refusals * 100 <= tries, "{refusals} of {tries} refused");
+        assert!(self.has_few_refusals(), "{self:?}");
+    }
+
+    fn has_few_refusals(&self) -> bool {
+        self.refusals * 100 <= self.tries
     }
 }
 
@@ -83,7 +85,12 @@ fn beside_an_application(server: &Server, phase: &str, work: impl FnOnce()) -> L
 
 /// Runs a thousand jobs for `length`, which must all succeed in silence. They start `together` at a
 /// time. Returns an application's logins while they started, and from then on.
-fn a_thousand_jobs(server: &Server, together: usize, length: Duration) -> (Logins, Logins) {
+fn a_thousand_jobs(
+    server: &Server,
+    together: usize,
+    length: Duration,
+    options: &[&str],
+) -> (Logins, Logins) {
     let store = TestStore::on(server);
     // Each job reads until the last writer has closed.
     let path = store.file("gate");
@@ -105,10 +112,7 @@ fn a_thousand_jobs(server: &Server, together: usize, length: Duration) -> (Login
     let mut jobs = Vec::new();
     let starting = beside_an_application(server, "the jobs started", || {
         for number in 1..=1000 {
-            let run = store.run(&format!("job-{number}"));
-            // Here the server shares its processors with all the jobs, and on a small machine their
-            // starts take longer than the default timeout.
-            let run = run.args(["--connect-timeout", "1m"]);
+            let run = store.run(&format!("job-{number}")).args(options);
             jobs.push(run.args(["--ttl", "30s", "--", "cat"]).arg(&path).start());
             if number % together == 0 {
                 await_renewals(&jobs, 0);
@@ -132,7 +136,7 @@ fn a_thousand_jobs(server: &Server, together: usize, length: Duration) -> (Login
 #[ignore = "takes minutes, and tests/soak runs it"]
 fn a_thousand_jobs_run_on_one_mariadb() {
     let server = Server::start_with(&["--max-connections=151"]);
-    let (_, running) = a_thousand_jobs(&server, 25, length());
+    let (_, running) = a_thousand_jobs(&server, 25, length(), &[]);
     running.assert_few_refusals();
 }
 
@@ -140,7 +144,7 @@ fn a_thousand_jobs_run_on_one_mariadb() {
 #[ignore = "needs the whole machine, and tests/soak runs it"]
 fn a_thousand_jobs_start_on_one_mariadb_without_its_auto_increment_lock() {
     let server = Server::start_with(&["--max-connections=500", "--innodb-autoinc-lock-mode=2"]);
-    let (starting, _) = a_thousand_jobs(&server, 1000, Duration::ZERO);
+    let (starting, _) = a_thousand_jobs(&server, 1000, Duration::ZERO, &[]);
     starting.assert_few_refusals();
 }
 
@@ -148,9 +152,12 @@ fn a_thousand_jobs_start_on_one_mariadb_without_its_auto_increment_lock() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn a_thousand_jobs_run_on_one_mysql() {
     let server = Server::start_mysql(&["--max-connections=500"]);
-    let (starting, running) = a_thousand_jobs(&server, 1000, length());
-    starting.assert_few_refusals();
+    // The server shares its processors with all the jobs. On a small machine, MySQL needs longer than
+    // the default timeout for this burst, and its connections can run out meanwhile.
+    let options = ["--connect-timeout", "1m"];
+    let (starting, running) = a_thousand_jobs(&server, 1000, length(), &options);
     running.assert_few_refusals();
+    assert_in_time!(starting.has_few_refusals(), "{starting:?}");
 }
 
 /// One of the ten thousand leases.

@@ -195,6 +195,7 @@ impl Player<'_> {
             let event = match action {
                 Action::Start(_) => Some(self.begin_job(&mut process)),
                 Action::Renew => answer(self.call(process.dblock.renewal(&grant))),
+                Action::Peek(deadline) => answer(self.call(Call::Peek(grant.clone(), deadline))),
                 Action::Release(end) => {
                     if !granted.former.is_empty() {
                         self.call(Call::Forget(

@@ -1,0 +1,134 @@
+//! Which processes get a request to stop, and how often: `--kill-mode`, and nested dblocks.
+
+use std::fs;
+
+use nix::sys::signal::Signal::{SIGHUP, SIGKILL, SIGSTOP, SIGTERM};
+
+use crate::support::dblock::{Dblock, PROGRAM};
+use crate::support::running::Running;
+use crate::support::store::TestStore;
+use crate::support::{assert_promise, wait};
+
+/// A worker with a task in a session of its own. Both print their pids. Half a second after a request
+/// to stop, the worker tells the task to finish, or exits without it if its argument is `leave`.
+const WORKER: &str = r#"
+use POSIX; $| = 1;
+my $stop; $SIG{TERM} = $SIG{HUP} = sub { print "worker $_[0]\n"; $stop = 1 };
+print "$$\n";
+my $task = fork;
+unless ($task) {
+    setsid;
+    $SIG{TERM} = $SIG{HUP} = sub { print "task $_[0]\n"; _exit 1 };
+    $SIG{USR1} = sub { print "task finished\n"; _exit 0 };
+    print "$$\n";
+    select undef, undef, undef, 0.01 for 1 .. 6000;
+    exit;
+}
+for (1 .. 6000) { last if $stop; select undef, undef, undef, 0.01 }
+select undef, undef, undef, 0.01 for 1 .. 50;
+exit if $ARGV[0] eq 'leave';
+kill 'USR1', $task;
+waitpid $task, 0;
+"#;
+
+const MIXED: [&str; 4] = ["--kill-mode", "mixed", "--kill-after", "1m"];
+
+fn start_worker(run: Dblock, argument: &str) -> Running {
+    let mut running = run.args(["--", "perl", "-e", WORKER, argument]).start();
+    running.processes(2);
+    running
+}
+
+/// Checks what the worker and its task have printed after their pids, in any order.
+#[track_caller]
+fn assert_ends(running: Running, status: i32, expected: [&str; 2]) {
+    let output = running.wait().code(status);
+    let mut lines = Vec::from_iter(output.text().lines().skip(2));
+    lines.sort_unstable();
+    assert_eq!(lines, expected);
+}
+
+#[test]
+fn a_worker_finishes_its_task_with_the_setting() {
+    let store = TestStore::embedded();
+    let config = store.file("config.toml");
+    fs::write(&config, "[run]\nkill-mode = 'mixed'\n").expect("a file");
+    let mut running = start_worker(store.run("k").env("DBLOCK_CONFIG", config), "wait");
+    // A task that is paused has to be continued, or it could not finish.
+    let task = running.processes(2)[1];
+    task.signal(SIGSTOP);
+    task.wait_until_stopped();
+    running.signal(SIGTERM);
+    assert_ends(running, 0, ["task finished", "worker TERM"]);
+}
+
+#[test]
+fn the_rest_is_asked_once_the_first_process_has_ended() {
+    let store = TestStore::embedded();
+    let running = start_worker(store.run("k").args(MIXED), "leave");
+    running.signal(SIGTERM);
+    assert_ends(running, 0, ["task TERM", "worker TERM"]);
+    store.assert_free("k");
+}
+
+#[test]
+fn a_revocation_spares_the_task_but_another_holder_does_not() {
+    let store = TestStore::embedded();
+    let run = || store.run("k").args(MIXED).args(["--ttl", "15s"]);
+    let running = start_worker(run(), "wait");
+    store.shell("dblock force-release k --yes").run().code(0);
+    assert_ends(running, 76, ["task finished", "worker TERM"]);
+
+    let running = run().hold("sleep 60 & trap '' TERM; wait $!; echo $?");
+    store.steal("k");
+    let output = running.wait().code(76);
+    assert!(output.text().ends_with("143\n"), "{output:?}");
+}
+
+#[test]
+fn a_tree_that_ignores_the_request_is_dead_before_the_next_holder() {
+    let store = TestStore::embedded();
+    let job = "trap '' TERM; echo $$; setsid sleep 60 & echo $!; wait";
+    let inner = [
+        "--pass-credentials",
+        "--",
+        PROGRAM,
+        "run",
+        "--key",
+        "inner",
+        "--kill-after",
+        "1m",
+    ];
+    for (options, signal) in [
+        (&MIXED[..2], SIGTERM),
+        (&inner, SIGTERM),
+        (&MIXED[..2], SIGKILL),
+    ] {
+        let run = store.run("k").args(["--ttl", "10s", "--kill-after", "1s"]);
+        let mut running = run.args(options).job(job).start();
+        let tree = running.processes(2);
+        running.signal(signal);
+        let next = store.run("k").arg("--wait").job("true").start();
+        next.wait_within(wait::LIMIT * 2).code(0);
+        assert_promise!(tree.iter().all(|it| !it.is_alive()), "{options:?} {signal}");
+    }
+}
+
+/// The task would get any signal that the outer dblock sent to the inner job.
+#[test]
+fn only_the_inner_dblock_signals_its_job_unless_it_ignores_the_signal() {
+    let store = TestStore::embedded();
+    for (signal, argument, expected) in [
+        (SIGTERM, "wait", ["task finished", "worker TERM"]),
+        (SIGHUP, "leave", ["task HUP", "worker HUP"]),
+    ] {
+        let outer = store
+            .run("outer")
+            .args(["--pass-credentials", "--", "nohup"]);
+        let both = outer.args([PROGRAM, "run", "--key", "inner"]).args(MIXED);
+        let running = start_worker(both, argument);
+        running.signal(signal);
+        assert_ends(running, 0, expected);
+        store.assert_free("inner");
+    }
+}
