@@ -136,7 +136,7 @@ impl Claim {
             Some(start) => (Some(start.due), start.turns, Some(start.on_outage)),
             None => (None, None, None),
         };
-        if console.is_watched() && due.is_none() && self.wait_limit != WaitLimit::None {
+        if console.is_watched() && due.is_none() {
             warn_if_shortened(&self.key, settings, console);
         }
         let wanted = self.wanted(claimant, due, settings);

@@ -20,6 +20,7 @@ mod install;
 mod installer;
 pub(super) mod machine;
 mod options;
+mod plain_jobs;
 mod target;
 
 use std::path::Path;

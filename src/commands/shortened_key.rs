@@ -1,4 +1,4 @@
-//! Warns a person who wants to wait for the job `report-5bb2`, and has typed `report`. That is another
+//! Warns a person who means the job `report-5bb2`, and has typed `report`. That is another
 //! lock, so the command would run beside the job.
 
 use std::time::Duration;

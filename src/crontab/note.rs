@@ -15,3 +15,21 @@ impl LineNote {
         }
     }
 }
+
+/// A warning that changes no exit status.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Advice {
+    pub note: LineNote,
+    /// The entry to write instead, with its secrets masked.
+    pub entry: Option<String>,
+}
+
+impl Advice {
+    /// Returns it as one line, which ends in the entry so that this can be copied.
+    pub(crate) fn in_one_line(&self) -> LineNote {
+        match &self.entry {
+            Some(entry) => LineNote::new(self.note.line, format!("{} {entry}", self.note.text)),
+            None => self.note.clone(),
+        }
+    }
+}

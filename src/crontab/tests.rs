@@ -90,6 +90,7 @@ pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     store: "",
     has_password: |url| url.contains(":pw@"),
     mode: Mode::Filter,
+    is_scheduler_known: true,
     long_ttl_lines: &[],
     keep_output_lines: &[],
 };

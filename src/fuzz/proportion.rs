@@ -57,6 +57,8 @@ cd «a»; «b;»
 «a »; «[ "$(date )" ] || »b
 ./c «$(./b) »| d
 «a=$(./b); s=$?; »./c; d
+«( a; »./j | b«; c )»
+«{ a; »./j | b«; c;}»
 cron.php?«k=v,»
 a «'echo x№ | mysql -p' »
 echo «a »| mysql -p

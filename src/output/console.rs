@@ -158,6 +158,13 @@ pub(crate) fn paragraph(text: &str, indent: usize) {
     explain(&(wrapped(&line, size(&io::stderr()).0, indent).join("\n") + "\n"));
 }
 
+/// Prints an item of a numbered list in the same way.
+pub(crate) fn list_item(number: usize, text: &str) {
+    let label = format!("{number:>3}) ");
+    let line = format!("{label}{}", plain(text));
+    explain(&(wrapped(&line, size(&io::stderr()).0, label.len()).join("\n") + "\n"));
+}
+
 /// Asks a question on the terminal. Returns the answer, or `None` at the end of the input.
 pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
     for line in question.split_inclusive('\n') {

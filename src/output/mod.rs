@@ -13,7 +13,7 @@ pub(crate) mod text;
 
 pub(crate) use console::{
     Console, JsonLog, ProgressLine, ask, can_ask, confirm, deliver, explain, is_interactive,
-    log_as_json, paragraph, print,
+    list_item, log_as_json, paragraph, print,
 };
 pub(crate) use json_text::{JsonArray, json, json_line};
 pub(crate) use screen::Screen;

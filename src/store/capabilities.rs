@@ -71,8 +71,13 @@ impl Capabilities {
             )),
             Requirement::Ttl(ttl) if !(self.ttl[0]..=self.ttl[1]).contains(&ttl.get()) => {
                 let [shortest, longest] = self.ttl.map(humantime::format_duration);
+                let nearest = ttl.get().max(self.ttl[0]).min(self.ttl[1]);
+                let nearest = humantime::format_duration(nearest)
+                    .to_string()
+                    .replace(' ', "");
                 Some(format!(
-                    "{option}: {own} supports leases of {shortest} to {longest}, not of {}",
+                    "{option}: {own} supports leases of {shortest} to {longest}, not of {}; \
+                     write {option} {nearest}",
                     humantime::format_duration(ttl.get())
                 ))
             }
@@ -156,7 +161,7 @@ mod tests {
         assert_eq!(refusal(&plain, "--ttl", ttl(40)), None);
         assert_eq!(
             refusal(&plain, "--ttl", ttl(600)).as_deref(),
-            Some("--ttl: ZooKeeper supports leases of 4s to 40s, not of 10m")
+            Some("--ttl: ZooKeeper supports leases of 4s to 40s, not of 10m; write --ttl 40s")
         );
         assert_eq!(
             Feature::Sql.needs_one_of(&[]),

@@ -258,17 +258,27 @@ impl Dialogue {
     }
 
     /// Fails unless the user wants the crontab to be replaced.
-    pub(super) fn confirm(self) -> Result<(), Error> {
-        if self.asks {
-            self.blank_line();
-        }
-        let is_confirmed =
-            self.choose("Install the new crontab?", [("yes", true), ("no", false)])?;
-        if is_confirmed {
+    pub(super) fn confirm(self, unlocks_a_job: bool) -> Result<(), Error> {
+        if !self.asks || self.wants_to_install("Install the new crontab?", unlocks_a_job)? {
             Ok(())
         } else {
             Err(not_confirmed())
         }
+    }
+
+    /// Asks the last question. Enter alone never takes the lock off a job.
+    pub(super) fn wants_to_install(
+        self,
+        question: &str,
+        unlocks_a_job: bool,
+    ) -> Result<bool, Error> {
+        self.blank_line();
+        let mut choices = [("yes", true), ("no", false)];
+        if unlocks_a_job {
+            self.say("a '# dblock: skip' takes the lock off a job, which then runs on every host");
+            choices.reverse();
+        }
+        self.choose(question, choices)
     }
 
     /// Asks until the answer is one of the choices. The first is the proposal, which Enter takes.
@@ -300,21 +310,29 @@ impl Dialogue {
         choices: [Choice<T>; 2],
         default: Option<T>,
     ) -> Result<T, Error> {
+        Self::read_answer(question, help, |answer| {
+            if answer.is_empty() {
+                return default;
+            }
+            let choice = choices.iter().find(|(word, _)| word.starts_with(answer));
+            choice.map(|(_, value)| *value)
+        })
+    }
+
+    /// Asks until `understand` accepts the answer, which it gets in lower case.
+    pub(super) fn read_answer<T>(
+        question: &str,
+        help: &str,
+        understand: impl Fn(&str) -> Option<T>,
+    ) -> Result<T, Error> {
         let mut prompt = question;
         loop {
             let Some(answer) = output::ask(prompt)? else {
                 output::explain("\n");
                 return Err(not_confirmed());
             };
-            let answer = answer.to_lowercase();
-            let chosen = if answer.is_empty() {
-                default
-            } else {
-                let choice = choices.iter().find(|(word, _)| word.starts_with(&answer));
-                choice.map(|(_, value)| *value)
-            };
-            if let Some(chosen) = chosen {
-                return Ok(chosen);
+            if let Some(understood) = understand(&answer.to_lowercase()) {
+                return Ok(understood);
             }
             prompt = help;
         }

@@ -152,7 +152,8 @@ fn install_at(
     }
     if plan.text != input.text {
         if !plan.is_confirmed {
-            installer.dialogue.confirm()?;
+            let unlocks_a_job = !args.undo && installer.table.has_job_to_unlock();
+            installer.dialogue.confirm(unlocks_a_job)?;
         }
         *outcome = Some(replace(target, &name, &old, &input.encode(&plan.text)?)?);
     }

@@ -11,6 +11,7 @@ use super::input::Input;
 use super::inspection::{Inspection, Stores};
 use super::machine::{self, Machine};
 use super::options::{options, program};
+use super::plain_jobs;
 use crate::cli::CrontabArgs;
 use crate::config::ConfigError;
 use crate::crontab::{
@@ -102,11 +103,11 @@ impl Installer<'_> {
                 "this crontab has been converted on {host}, so dblock proposes the same"
             ));
             let plan = self.plan(proposals.clone(), options, &proposed, Some(earlier))?;
-            self.dialogue.blank_line();
-            if self.dialogue.choose(
-                &format!("Install it as on {host}?"),
-                [("yes", true), ("no", false)],
-            )? {
+            let question = format!("Install it as on {host}?");
+            if self
+                .dialogue
+                .wants_to_install(&question, self.table.has_job_to_unlock())?
+            {
                 return Ok(Plan {
                     is_confirmed: true,
                     ..plan
@@ -233,6 +234,9 @@ impl Installer<'_> {
         proposals: &mut [Proposal],
         replies: &mut Replies<'_>,
     ) -> Result<(), Error> {
+        if self.dialogue.asks && replies.adopted.is_none() {
+            plain_jobs::decide_together(self.dialogue, proposals)?;
+        }
         let mut left_by_adoption = Vec::new();
         for proposal in proposals.iter_mut().filter(|proposal| !proposal.is_routine) {
             let job = proposal.checksum;
@@ -243,7 +247,9 @@ impl Installer<'_> {
                     left_by_adoption.push(proposal.line);
                 }
                 _ => {
-                    self.dialogue.decide(proposal)?;
+                    if !proposal.is_answered {
+                        self.dialogue.decide(proposal)?;
+                    }
                     match (proposal.is_open, proposal.placement) {
                         (false, _) => {}
                         (true, Placement::OneHost) => replies.given.one_host.push(job),
@@ -293,7 +299,8 @@ impl Installer<'_> {
     ) -> Result<Vec<usize>, Error> {
         let lines = self.lines_for_offer(draft, new_lines, |index, job| {
             // The status of a job that only starts others says nothing about them.
-            inspection.may_keep_output.contains(&index) && !job.keeps_output && !job.is_dispatcher
+            let has_output = !job.is_dispatcher && !job.redirects_output;
+            inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
         })?;
         let is_wanted = match replies.adopted {
             // Version 0.2.3 did not ask, and this host is to get the same crontab.

@@ -32,6 +32,7 @@ pub(super) fn options<'a>(
         store: output::store_options(),
         has_password: masking::has_password,
         mode,
+        is_scheduler_known: args.install || args.format.is_some(),
         long_ttl_lines: &[],
         keep_output_lines: &[],
     })

@@ -22,7 +22,9 @@ pub(crate) fn changed_lines(old: &Table<'_>, new: &Table<'_>) -> Vec<ChangedLine
         .map(|(old, new)| ChangedLine {
             line: old.line,
             text: shown_line(new),
-            follows_comment: old.directive.is_some() && mentions_dblock(old),
+            follows_comment: old.directive.is_some()
+                && !old.is_directive_stray
+                && mentions_dblock(old),
         })
         .collect()
 }

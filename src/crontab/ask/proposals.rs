@@ -1,7 +1,7 @@
 //! What `--install` proposes for each job, and why.
 
 use super::changes::shown_line;
-use crate::crontab::check::host_checks::{IF_IT_PICKS_ONE_HOST, describe_host_check};
+use crate::crontab::check::host_checks::{IF_IT_PICKS_ONE_HOST, describe_host_check, host_check};
 use crate::crontab::check::review::{Review, doubtful_conversions};
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::{Doubt, doubts};
@@ -14,11 +14,12 @@ use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
 use crate::crontab::read::table::Table;
-use crate::crontab::write::exit_status::host_check;
 use crate::crontab::write::keys::{JobKey, Keys};
 use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
 use crate::masking::without_passwords;
+
+const NO_DOUBT: &str = "nothing in the line ties it to its host";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Proposal {
@@ -135,6 +136,12 @@ fn routine(proposal: Proposal, is_routine: bool) -> Proposal {
 }
 
 impl Table<'_> {
+    /// Returns whether a comment makes `--install` take the lock off a job.
+    pub(crate) fn has_job_to_unlock(&self) -> bool {
+        let loses_lock = |job| Locked::of(job).is_some_and(|it| it.yields_to_skip_in_install(job));
+        self.jobs.iter().any(loses_lock)
+    }
+
     /// Returns a checksum of the jobs, and of the comments that tell dblock what to do with them.
     pub(crate) fn checksum_of_jobs(&self) -> u32 {
         let mut hasher = crc32fast::Hasher::new();
@@ -201,11 +208,7 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         // A comment within a block would not outlast the next deployment.
         can_be_marked: job.marker.is_none_or(Marker::is_of_one_job),
         line_instead: remedies::line_instead(&doubts, wrapper),
-        ..settled(
-            job,
-            Placement::OneHost,
-            "nothing in the line ties it to its host",
-        )
+        ..settled(job, Placement::OneHost, NO_DOUBT)
     };
     if let Some(&gravest) = doubts.first() {
         proposal.placement = remedies::placement(gravest);
@@ -254,6 +257,11 @@ fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
 }
 
 impl Proposal {
+    /// Returns whether the user has to confirm it, although dblock has nothing to say about it.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.is_open && self.reasons == [NO_DOUBT]
+    }
+
     /// Takes an answer that a person has given on this host or on another.
     pub(crate) fn answer(&mut self, runs_on_one_host: bool) {
         self.is_answered = true;

@@ -9,34 +9,17 @@ use super::calls::advice_on_calls;
 use super::host_checks::advice_on_host_check;
 use super::passwords::mailed_passwords;
 use super::preferences::useless_preferences;
-use super::status_warning::describe;
+use super::status::wrong_statuses;
 use super::variables::refused_variables;
 use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
-use crate::crontab::note::LineNote;
+use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::directives::named_keys;
+use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
-use crate::crontab::read::scheduled::scheduled;
+use crate::crontab::read::scheduled::{scheduled, times_of};
 use crate::crontab::read::table::Table;
-use crate::crontab::write::exit_status::wrong_status;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Advice {
-    pub note: LineNote,
-    /// The entry to write instead, with its secrets masked.
-    pub entry: Option<String>,
-}
-
-impl Advice {
-    /// Returns it as one line, which ends in the entry so that this can be copied.
-    pub(crate) fn in_one_line(&self) -> LineNote {
-        match &self.entry {
-            Some(entry) => LineNote::new(self.note.line, format!("{} {entry}", self.note.text)),
-            None => self.note.clone(),
-        }
-    }
-}
 
 /// Returns the advice, in the order of its lines.
 pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
@@ -46,21 +29,19 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
         .chain(refused_variables(table))
         .chain(mailed_passwords(table))
         .chain(useless_preferences(table, host))
+        .chain(unreadable_times(table))
+        .chain(stray_comments(table))
         .chain(ignored_zones(table))
         .chain(options_without_every(table))
-        .chain(table.jobs.iter().flat_map(on_calls));
+        .chain(table.jobs.iter().flat_map(on_calls))
+        .chain(
+            table
+                .jobs
+                .iter()
+                .filter_map(|job| advice_on_host_check(job, &named)),
+        );
     let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
-    for job in &table.jobs {
-        if let Some(locked) = Locked::of(job)
-            && let Some(wrong) = wrong_status(job, &locked, host)
-        {
-            advice.push(Advice {
-                note: job.note(describe(&wrong)),
-                entry: wrong.entry.ok(),
-            });
-        }
-        advice.extend(advice_on_host_check(job, &named).map(|note| Advice { note, entry: None }));
-    }
+    advice.extend(wrong_statuses(table, host));
     advice.sort_by_key(|advice| advice.note.line);
     advice
 }
@@ -83,6 +64,25 @@ fn unheard_alerts<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
         Some(job.note(format!(
             "these alerts reach nobody, because {why}; {remedy}, or send them with --command"
         )))
+    })
+}
+
+fn unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let why = times_of(job).err()?.text;
+        let is_reported_as_mistake =
+            Locked::of(job).is_some_and(|locked| locked.option("every").is_some());
+        (!is_reported_as_mistake)
+            .then(|| job.note(format!("{why}; cron may refuse the whole crontab")))
+    })
+}
+
+fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    let is_stray = |job: &&JobLine<'_>| job.is_directive_stray && Locked::of(job).is_some();
+    table.jobs.iter().filter(is_stray).filter_map(|job| {
+        let text = "this comment is above a commented-out entry, so it changes no locked entry \
+                    below that; remove it, or move it down to its job";
+        Some(LineNote::new(job.directive_line?, text))
     })
 }
 

@@ -24,17 +24,25 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
     for (file, jobs) in jobs_by_file {
         // The lines of one key exclude each other, and those without a key run where they always have.
         let first_key = key(jobs[0]);
-        let Some(other) = jobs.iter().find(|job| key(job) != first_key) else {
+        if jobs.iter().all(|job| key(job) == first_key) {
             continue;
+        }
+        let mut lines = Vec::from_iter(jobs.iter().map(|job| number(job.line).to_string()));
+        lines.dedup();
+        let (others, all) = match &lines[1..] {
+            [one] => (format!("that of line {one}"), "both lines"),
+            several => (
+                format!("those of lines {}", several.join(", ")),
+                "all these lines",
+            ),
         };
         notes.push(LineNote::new(
             number(jobs[0].line),
             format!(
-                "this job and that of line {} lock {file} with flock, which does not keep them apart on two \
-                 hosts; first convert the crontab, and only then, in both lines and on each host, write 'dblock run \
+                "this job and {others} lock {file} with flock, which does not keep them apart on two \
+                 hosts; first convert the crontab, and only then, in {all} and on each host, write 'dblock run \
                  --key {} --wait --' in place of flock and its file; for flock -n, write '--quiet --busy-exit 0' \
                  in place of --wait",
-                number(other.line),
                 quote(&file)
             ),
         ));

@@ -2,19 +2,22 @@
 //!
 //! Earlier versions lock such an entry and pass it with `--strict`, so this is no `Doubt`.
 
+use super::scripts::{self, Script, has_work};
 use crate::crontab::judge::doubts::has_own_test;
+use crate::crontab::judge::roles::{asks_for_role, does_work, is_test};
 use crate::crontab::note::LineNote;
 use crate::crontab::read::directives::{NamedKeys, named_key};
 use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::naming::looks_generated;
-use crate::crontab::write::exit_status::host_check;
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::steps::steps;
 
 /// The condition under which the job runs only once without the lock.
 pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
     "if that is only a check, and already picks one host";
 
-pub(super) const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
+const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
 
 pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
     let locked = Locked::of(job)?;
@@ -33,6 +36,47 @@ pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Opti
          above it in place of any other such comment, and retire its key if it has been in use; \
          otherwise, or to keep its alerts and options, {SEE_MANUAL}"
     )))
+}
+
+/// Returns the name of what seems to check the host before a job. Only two patterns are known.
+pub(in crate::crontab) fn host_check(command: &[ShellToken]) -> Option<String> {
+    scripts::find(command, &|script| {
+        check_with_exit(script).or_else(|| request_for_role(script))
+    })
+}
+
+/// `CHECK || exit 0; JOB`
+fn check_with_exit(script: Script<'_>) -> Option<String> {
+    let last_work = script.list.iter().rposition(|it| has_work(it.tokens))?;
+    script.list[..last_work].iter().find_map(|and_or| {
+        let [.., check, exit] = &and_or.pipelines[..] else {
+            return None;
+        };
+        let skips_job =
+            exit.runs_on_failure && exit.tokens.iter().map(|it| &it.text).eq(["exit", "0"]);
+        // The date is the same on each host.
+        let asks_date = check
+            .tokens
+            .iter()
+            .any(|it| it.has_substitution() && it.text.contains("date "));
+        let step = steps(check.tokens).into_iter().next()?;
+        let is_check = (does_work(&step) || is_test(&step)) && !asks_date;
+        let name = if step.is_one_of("[ [[ test") {
+            "a test"
+        } else {
+            step.program()
+        };
+        (skips_job && is_check).then(|| name.to_owned())
+    })
+}
+
+/// `curl URL/primary && JOB`
+fn request_for_role(script: Script<'_>) -> Option<String> {
+    let mut steps = script.steps();
+    let request = steps.find(asks_for_role)?;
+    steps
+        .any(|step| does_work(&step))
+        .then(|| request.program().to_owned())
 }
 
 pub(in crate::crontab) fn describe_host_check(program: &str) -> String {

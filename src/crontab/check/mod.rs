@@ -5,8 +5,9 @@
 //! | `mistakes.rs` | what makes `--check` fail |
 //! | `review.rs` | what it only mentions, unless it has `--strict` |
 //! | `advice.rs` | what it only mentions, even then |
-//! | `status_warning.rs`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
+//! | `status/`, `preferences.rs` | the advice on a wrong exit status, and on preferred hosts |
 //! | `host_checks.rs`, `variables.rs` | the advice on a check that may choose the host, and on a variable that cron refuses |
+//! | `scripts.rs` | the scripts and groups around a job, which `status/` and `host_checks.rs` look at |
 //! | `passwords.rs` | the advice on a password that cron would mail |
 //! | `calls.rs` | which errors in dblock's own arguments are mistakes, and which get advice |
 //! | `flocks.rs` | what a conversion does to jobs that share a lock file |
@@ -19,5 +20,6 @@ pub(super) mod mistakes;
 mod passwords;
 mod preferences;
 pub(super) mod review;
-mod status_warning;
+mod scripts;
+mod status;
 mod variables;

@@ -138,7 +138,7 @@ fn review_conversion(
     {
         texts.push("its key shows the password that it pipes in; give it another key, and retire this one with 'dblock retire KEY'".into());
     }
-    if job.is_skipped() {
+    if job.is_skipped() && !job.is_directive_stray {
         texts.push("its comment says skip, but it is under the lock; remove one of them".into());
     }
     // Any comment shows that a person has looked at the job.

@@ -19,10 +19,9 @@ pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
         let mut names = test.arguments().filter_map(variable_name);
         names.any(|name| variables.contains(&name))
     };
-    let is_own_program =
-        |test: &ShellStep| role_of_step(&test.without_condition(), false) == Role::Job;
+    let is_own_program = |test: &ShellStep| role_of_step(&test.without_condition()) == Role::Job;
     // A request may be the job.
-    let is_message = |step: &ShellStep| reports(step) && role_of_step(step, false) != Role::Ping;
+    let is_message = |step: &ShellStep| reports(step) && role_of_step(step) != Role::Ping;
     let mut from_first_test = steps.iter().skip_while(|it| !is_deciding_test(it));
     let decides_about_messages = tests
         .iter()

@@ -24,6 +24,35 @@ pub(super) fn resembles_directive(comment: &str) -> bool {
     }
 }
 
+/// Returns whether a comment, which is given without its `#`, is an entry that has been switched off.
+pub(super) fn is_commented_out_entry(comment: &str) -> bool {
+    const NAMES: [&str; 8] = [
+        "@annually",
+        "@daily",
+        "@hourly",
+        "@midnight",
+        "@monthly",
+        "@reboot",
+        "@weekly",
+        "@yearly",
+    ];
+    let is_field = |word: &&str| {
+        word.chars()
+            .all(|it| it.is_ascii_digit() || "*,-/~".contains(it))
+    };
+    let words = Vec::from_iter(
+        comment
+            .trim_start_matches(['#', ' ', '\t'])
+            .split_whitespace(),
+    );
+    match words[..] {
+        [name, _, ..] if NAMES.contains(&name) => true,
+        // The month and the weekday may be names.
+        [minute, hour, day, _, _, _, ..] => [minute, hour, day].iter().all(is_field),
+        _ => false,
+    }
+}
+
 /// A comment by which a program claims some lines of a crontab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::crontab) struct Marker {

@@ -33,6 +33,8 @@ pub(in crate::crontab) struct JobLine<'a> {
     /// What follows `# dblock:` above it, and the line of that comment.
     pub directive: Option<&'a str>,
     pub directive_line: Option<usize>,
+    /// Whether a commented-out entry stands below that comment, which was probably meant for that one.
+    pub is_directive_stray: bool,
     /// The marker of the program that has written it.
     pub marker: Option<Marker>,
 }
@@ -140,6 +142,7 @@ impl<'a> JobLine<'a> {
             variables,
             directive: None,
             directive_line: None,
+            is_directive_stray: false,
             marker: None,
         })
     }

@@ -127,7 +127,7 @@ impl<'a> Locked<'a> {
 
     /// Returns whether a `# dblock: skip` makes the filter take the job out of the lock.
     pub(in crate::crontab) fn yields_to_skip(&self, job: &JobLine<'_>) -> bool {
-        job.is_skipped() && self.is_converted(job, &NamedKeys::new())
+        job.is_skipped() && !job.is_directive_stray && self.is_converted(job, &NamedKeys::new())
     }
 
     /// Returns the same for `--install`. There a person has decided about each line, so a lock that

@@ -5,7 +5,7 @@
 //! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
 //! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
 //! | `shell.rs`, `syntax.rs`, `steps.rs` | the words and operators of a command; its structure; the programs that it starts |
-//! | `errexit.rs` | the parts of that structure to which `set -e` applies |
+//! | `redirections.rs` | where a command sends its output |
 //! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
 //! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
 //! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
@@ -19,13 +19,13 @@ pub(super) mod arguments;
 pub(super) mod command;
 pub(super) mod comments;
 pub(super) mod directives;
-pub(super) mod errexit;
 pub(super) mod expansion;
 pub(super) mod job_line;
 pub(super) mod launch;
 pub(super) mod locked;
 pub(super) mod naming;
 pub(super) mod passwords;
+pub(super) mod redirections;
 pub(super) mod scheduled;
 pub(super) mod shell;
 pub(super) mod steps;

@@ -8,6 +8,8 @@ use super::directives::{NamedKeys, named_key, named_keys};
 use super::job_line::JobLine;
 use super::launch::Launch;
 use super::locked::Locked;
+use super::redirections::file_for_errors;
+use super::syntax::span_of;
 use super::table::Table;
 use super::times::{self, Times};
 use crate::cli;
@@ -42,7 +44,8 @@ pub(in crate::crontab) fn scheduled<'a>(
         if let Some(delay) = random_delay(&job.tokens) {
             times = times.delayed(delay.longest.min(durations::FOREVER));
         }
-        let key = named_key(job).or(locked.value("key").map(str::to_owned));
+        let key_in_comment = named_key(job).filter(|_| !job.is_directive_stray);
+        let key = key_in_comment.or(locked.value("key").map(str::to_owned));
         let identity = (key, locked.identity());
         let index = *index_by_identity.entry(identity).or_insert(jobs.len());
         if index == jobs.len() {
@@ -73,10 +76,19 @@ impl ScheduledLine<'_> {
         Some(right)
     }
 
+    /// Returns the beginning of its `--every`, if that repeats a `CRON_TZ` which BusyBox ignores.
+    pub(in crate::crontab) fn ignored_zone(&self) -> Option<String> {
+        let zone = format!("CRON_TZ={} ", self.job.ignored_cron_tz()?);
+        self.locked
+            .value("every")?
+            .starts_with(&zone)
+            .then_some(zone)
+    }
+
     /// Returns its `--every` without the zone, if that repeats a `CRON_TZ` which its cron ignores.
     /// Earlier conversions wrote that.
     pub(in crate::crontab) fn every_without_ignored_zone(&self, lines: &[Self]) -> Option<String> {
-        let zone = format!("CRON_TZ={} ", self.job.ignored_cron_tz()?);
+        let zone = self.ignored_zone()?;
         let fields = self.locked.value("every")?.strip_prefix(&zone)?;
         // A line that asks more often than its job is due can serve any zone.
         let starts = times::every(self.job, lines.iter().map(|line| &line.times));
@@ -95,6 +107,8 @@ pub(crate) struct ExpectedJob<'a> {
     pub tz: Option<String>,
     pub has_ttl: bool,
     pub keeps_output: bool,
+    /// Whether its command sends both streams elsewhere, so that dblock sees no output.
+    pub redirects_output: bool,
     /// Whether it leaves the processes that it starts running.
     pub is_dispatcher: bool,
     /// Its lines. There is at least one.
@@ -170,6 +184,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         cron_tz: job.zone("CRON_TZ").map(str::to_owned),
         has_ttl: locked.option("ttl").is_some(),
         keeps_output: locked.option("keep-output").is_some(),
+        redirects_output: file_for_errors(&job.command[span_of(locked.command)]).is_some(),
         is_dispatcher: locked.value("leftovers") == Some("leave"),
         lines: lines.iter().map(|line| line.job.line).collect(),
         is_converted: locked.is_converted(job, named),

@@ -162,49 +162,6 @@ fn word(text: &str) -> Option<(usize, String, TokenKind)> {
     quote.is_none().then_some((text.len(), value, kind))
 }
 
-/// Returns the commands that a word's text has in `$(…)` or between backquotes.
-pub(in crate::crontab) fn substitutions(word: &str) -> Vec<Vec<ShellToken>> {
-    let mut commands = Vec::new();
-    let mut letters = word.char_indices().peekable();
-    while let Some((at, letter)) = letters.next() {
-        if ['$', '`'].contains(&letter) && skip_substitution(letter, &mut letters, 0).is_some() {
-            let written = &word[at..letters.peek().map_or(word.len(), |(end, _)| *end)];
-            let is_arithmetic = written.starts_with("$((");
-            let command = written.strip_prefix("$(").or(written.strip_prefix('`'));
-            let command = command.and_then(|it| it.strip_suffix([')', '`']));
-            commands.extend(command.filter(|_| !is_arithmetic).and_then(tokens));
-        }
-    }
-    commands
-}
-
-/// Returns the commands in `$(…)` or between backquotes that the shell runs for a text which still has its
-/// quotes, also those within `${…}` and `$((…))`.
-pub(in crate::crontab) fn substitutions_as_written(text: &str) -> Vec<&str> {
-    let mut commands = Vec::new();
-    let mut letters = text.char_indices().peekable();
-    let mut quote = None;
-    while let Some((at, letter)) = letters.next() {
-        let rest = &text[at..];
-        let begins_command = letter == '`' || (rest.starts_with("$(") && !rest.starts_with("$(("));
-        match (quote, letter) {
-            (None, '\'' | '"') => quote = Some(letter),
-            (Some(open), _) if open == letter => quote = None,
-            (None | Some('"'), '\\') => drop(letters.next()),
-            (None | Some('"'), _) if begins_command => {
-                if skip_substitution(letter, &mut letters, 0).is_none() {
-                    break;
-                }
-                let start = at + if letter == '`' { 1 } else { 2 };
-                let end = letters.peek().map_or(text.len(), |(end, _)| *end);
-                commands.push(&text[start..end - 1]);
-            }
-            _ => {}
-        }
-    }
-    commands
-}
-
 /// Returns the text of a word with an `x` in place of each `$(…)`, `${…}`, other `$`, or pair of backquotes.
 pub(in crate::crontab) fn with_placeholders(word: &str) -> String {
     let mut result = String::new();
@@ -232,35 +189,4 @@ pub(in crate::crontab) fn unquoted(word: &str) -> Option<String> {
         .strip_suffix('\'')?
         .replace("'\"'\"'", "'");
     (quoted(&text) == word).then_some(text)
-}
-
-/// Returns a word, as it is written, with a variable in place of each `$?` that the shell expands.
-pub(in crate::crontab) fn with_variable_for_status(word: &str, variable: &str) -> String {
-    let mut result = String::new();
-    let mut quote = None;
-    let mut rest = word;
-    while let Some(letter) = rest.chars().next() {
-        let after_status = rest.strip_prefix("$?").or(rest.strip_prefix("${?}"));
-        if let Some(after) = after_status.filter(|_| quote != Some('\'')) {
-            if after.starts_with(|next: char| next.is_alphanumeric() || next == '_') {
-                result += &format!("${{{variable}}}");
-            } else {
-                result += &format!("${variable}");
-            }
-            rest = after;
-            continue;
-        }
-        let mut length = letter.len_utf8();
-        match (quote, letter) {
-            (None, '\'' | '"') => quote = Some(letter),
-            (Some(open), _) if open == letter => quote = None,
-            (None | Some('"'), '\\') => {
-                length += rest[1..].chars().next().map_or(0, char::len_utf8)
-            }
-            _ => {}
-        }
-        result += &rest[..length];
-        rest = &rest[length..];
-    }
-    result
 }

@@ -96,13 +96,6 @@ const LAUNCHERS: [Launcher; 9] = [
     },
 ];
 
-/// It is no launcher of steps, because its command runs on another host.
-const SSH: Launcher = Launcher {
-    names: "ssh",
-    options_with_values: "-B -b -c -D -E -e -F -I -i -J -L -l -m -O -o -p -Q -R -S -W -w",
-    operands: 1,
-};
-
 /// Programs that take a script after `-c`, and those of them that first take a file or a user.
 const SHELLS: &str = "ash bash dash flock ksh runuser sh su zsh";
 const WITH_OPERAND: &str = "flock runuser su";
@@ -200,61 +193,8 @@ impl ShellStep {
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
 pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
-    collect(tokens, Captures::Skip, 0, &mut steps);
+    collect(tokens, 0, &mut steps);
     steps
-}
-
-/// Returns the same with the steps of each [`captured`] command. The conversion has to do without
-/// those, because its choices must stay those of earlier versions.
-pub(in crate::crontab) fn all_steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
-    let mut steps = Vec::new();
-    collect(tokens, Captures::Follow, 0, &mut steps);
-    steps
-}
-
-#[derive(Clone, Copy)]
-enum Captures {
-    Skip,
-    Follow,
-}
-
-/// Returns COMMAND if a word is `NAME=$(COMMAND)`.
-pub(in crate::crontab) fn assigned_command(word: &ShellToken) -> Option<&str> {
-    let (_, value) = word.text.split_once('=')?;
-    let between = |start, end| value.strip_prefix(start)?.strip_suffix(end);
-    let command = between("$(", ")").or_else(|| between("`", "`"))?;
-    (word.is_assignment() && word.kind == TokenKind::Expanded).then_some(command)
-}
-
-/// Returns COMMAND if these tokens only set variables, the last with `NAME=$(COMMAND)`, and its last pipeline
-/// has `2>&1`. That keeps a job's errors for a report, whereas other substitutions mostly compute a value.
-pub(in crate::crontab) fn captured(tokens: &[ShellToken]) -> Option<&str> {
-    let words = words_of(tokens);
-    let (last, earlier) = words.split_last()?;
-    let is_setting = |word: &&ShellToken| word.is_assignment() && !word.has_substitution();
-    if tokens.iter().any(ShellToken::is_control) || !earlier.iter().all(is_setting) {
-        return None;
-    }
-    // The last pipeline of `ok=$(CHECK >/dev/null 2>&1 && echo yes)` has none.
-    assigned_command(last).filter(|command| last_pipeline(command).contains("2>&1"))
-}
-
-/// Returns what follows the last `;`, `&&` or `||` within a command.
-pub(in crate::crontab) fn last_pipeline(command: &str) -> &str {
-    let command = command.trim_end_matches([' ', ';']);
-    let tokens = shell::tokens(command).unwrap_or_default();
-    let operator = tokens.iter().rfind(|it| it.is(&[";", "&&", "||"]));
-    &command[operator.map_or(0, |it| it.span.end)..]
-}
-
-/// Returns the tokens of a captured command, behind the `reserved` words such as `if` that precede it.
-fn captured_tokens(reserved: &[ShellToken], words: &[ShellToken]) -> Option<Vec<ShellToken>> {
-    let mut tokens = shell::tokens(captured(words)?)?;
-    // Their own spans count from the bracket, and would point at other commands.
-    for token in &mut tokens {
-        token.span = words.last()?.span.clone();
-    }
-    Some([reserved, &tokens].concat())
 }
 
 /// A command of the form `SHELL OPTIONS -c SCRIPT`.
@@ -305,31 +245,6 @@ pub(in crate::crontab) fn shell_call(command: &[ShellToken]) -> Option<ShellCall
     })
 }
 
-/// Returns the call of a shell that another program makes, as in `docker exec NAME sh -c SCRIPT`
-/// and `ssh HOST SCRIPT`.
-pub(in crate::crontab) fn indirect_shell_call(command: &[ShellToken]) -> Option<ShellCall> {
-    /// With its name, its options and its script. Further words are the script's arguments.
-    const CALL_LENGTH_MAX: usize = 8;
-    let words = without_redirections(command);
-    let is_ssh = |word: &ShellToken| word.text.rsplit("bin/").next() == Some(SSH.names);
-    if let Some(at) = words.iter().position(is_ssh) {
-        // Options may also follow the host. It joins the rest, and gives that to the account's shell.
-        let remote = SSH.operands(SSH.command(&words[at + 1..]));
-        let text = Vec::from_iter(remote.iter().map(|word| &*word.text)).join(" ");
-        return Some(ShellCall {
-            program: words[at].clone(),
-            options: Vec::new(),
-            script: ShellToken {
-                text,
-                ..remote.first()?.clone()
-            },
-        });
-    }
-    let at = (words.iter()).rposition(|word| is_among(SHELLS, word.file_name()))?;
-    let last_end = words.len().min(at + CALL_LENGTH_MAX);
-    (at..=last_end).find_map(|end| shell_call(&words[at..end]))
-}
-
 fn is_short_option(word: &ShellToken) -> bool {
     word.text.starts_with('-') && !word.text.starts_with("--")
 }
@@ -360,17 +275,13 @@ pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
     files
 }
 
-fn collect(tokens: &[ShellToken], captures: Captures, depth: usize, steps: &mut Vec<ShellStep>) {
+fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
         let (reserved, words) = split_reserved(&words);
-        let captured = match captures {
-            Captures::Follow => captured_tokens(reserved, words),
-            Captures::Skip => None,
-        };
         let words = without_launchers(words);
-        match captured.or_else(|| script_of(words)) {
-            Some(script) if depth < DEPTH_MAX => collect(&script, captures, depth + 1, steps),
+        match script_of(words) {
+            Some(script) if depth < DEPTH_MAX => collect(&script, depth + 1, steps),
             _ if words.is_empty() => {}
             _ => steps.push(ShellStep {
                 words: words.to_vec(),

@@ -106,6 +106,8 @@ struct TableReader<'a> {
     warnings: Vec<LineNote>,
     /// The line and the text of a `# dblock:` comment that waits for its job.
     directive: Option<(usize, &'a str)>,
+    /// Whether a commented-out entry has followed that comment.
+    is_directive_stray: bool,
     markers: Markers,
 }
 
@@ -120,12 +122,14 @@ impl<'a> TableReader<'a> {
                 ));
             }
             self.directive = Some((line, text.trim()));
+            self.is_directive_stray = false;
         } else if comments::resembles_directive(comment) {
             self.add_warning(
                 line,
                 "this comment has no effect; begin it with '# dblock:'",
             );
         } else {
+            self.is_directive_stray |= comments::is_commented_out_entry(comment);
             self.markers.read(line, comment);
         }
         Ok(())
@@ -135,6 +139,7 @@ impl<'a> TableReader<'a> {
         if let Some((line, text)) = self.directive.take() {
             job.directive_line = Some(line);
             job.directive = Some(text);
+            job.is_directive_stray = self.is_directive_stray;
         }
         job.marker = self.markers.take();
         let trailing_comment = job.tail.trim_start().strip_prefix('#');

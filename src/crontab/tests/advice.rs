@@ -2,11 +2,8 @@
 
 mod arguments;
 mod host_checks;
-mod new_entries;
-mod real_shell;
 mod remarks;
-mod requests;
-mod substitutions;
+mod stray_comments;
 mod undoing;
 
 use super::*;
@@ -21,47 +18,10 @@ fn is_on_host_check(advice: &Advice) -> bool {
     advice.note.text.contains("decide whether the job runs")
 }
 
-/// Takes the ending `[host check]` off a row, and returns whether it was there. Such a command also
-/// gets the advice on a check that may choose the host.
-fn split_host_check(expected: &str) -> (&str, bool) {
-    match expected.strip_suffix("[host check]") {
-        Some(rest) => (rest.trim_end(), true),
-        None => (expected, false),
-    }
-}
-
-/// Returns the advice on everything but a check of the host, after asserting whether there is one.
-#[track_caller]
-fn advice_besides_host_check(text: &str, has_host_check: bool) -> Vec<Advice> {
-    let (on_checks, others): (Vec<_>, _) = advice_for(text).into_iter().partition(is_on_host_check);
-    assert_eq!(
-        on_checks.len(),
-        usize::from(has_host_check),
-        "host checks in {text}"
-    );
-    others
-}
-
 /// Returns the converted crontab with one nightly command, in which JOB is a script of the user's.
 fn converted_entry(command: &str) -> String {
     let text = format!("0 2 * * * {}", command.replace("JOB", "/opt/job"));
     converted(&text, Some(Format::User)).expect(&text).text
-}
-
-/// Each row has a command, and words of its remark if it is to have one.
-fn assert_remarks(table: &'static str) {
-    for (command, expected) in cases(table) {
-        let (words, has_host_check) = split_host_check(expected);
-        // The comment has host-local jobs converted too.
-        let text = format!(
-            "# dblock: --tries 1\n0 2 * * * {}",
-            command.replace("JOB", "/opt/job")
-        );
-        let text = converted(&text, Some(Format::User)).expect(&text).text;
-        let advice = advice_besides_host_check(&text, has_host_check);
-        let notes = Vec::from_iter(advice.into_iter().map(|it| it.note));
-        assert_one_note(&notes, words, &text);
-    }
 }
 
 #[test]
@@ -176,4 +136,54 @@ fn a_password_that_cron_would_mail_is_pointed_out_but_not_shown() {
         assert_one_note(&notes, words, &text);
         assert!(!format!("{notes:?}").contains("tulip"), "{notes:?}");
     }
+}
+
+#[test]
+fn times_that_cron_refuses_are_pointed_out_and_are_no_mistake() {
+    for text in [
+        "0 24 * * * /opt/job\n",
+        "# dblock: skip\n2 30 * * * /opt/job\n",
+    ] {
+        let notes = Vec::from_iter(advice_for(text).into_iter().map(|it| it.note));
+        assert_one_note(&notes, "refuse the whole crontab", text);
+        let table = Table::read(text, None, &FakeHost).expect(text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
+    }
+}
+
+#[test]
+fn a_zone_stays_unless_the_user_says_that_busybox_runs_the_crontab() {
+    let entry = |hour, every| {
+        format!("CRON_TZ=Asia/Tokyo\n0 {hour} * * * dblock run --every '{every}' -k k -- x\n")
+    };
+    for (is_scheduler_known, hour, every) in [
+        (true, 2, "0 2 * * *"),
+        (false, 2, "CRON_TZ=Asia/Tokyo 0 2 * * *"),
+        (false, 5, "CRON_TZ=Asia/Tokyo 0 5 * * *"),
+    ] {
+        let text = entry(hour, "CRON_TZ=Asia/Tokyo 0 2 * * *");
+        let table = Table::read(&text, Some(Format::Busybox), &FakeHost).expect(&text);
+        let options = ConvertOptions {
+            is_scheduler_known,
+            ..OPTIONS
+        };
+        assert_eq!(
+            convert(&table, &options, &FakeHost).expect(&text).text,
+            entry(hour, every)
+        );
+    }
+}
+
+#[test]
+fn the_advice_on_a_shared_flock_names_every_entry() {
+    let text = ["a", "b", "c"]
+        .map(|task| converted_entry(&format!("flock /l JOB {task}\n")))
+        .concat();
+    let table = Table::read(&text, None, &FakeHost).expect(&text);
+    assert_one_note(
+        &shared_flocks(&table, |line| line),
+        "those of lines 2, 3",
+        &text,
+    );
 }

@@ -91,8 +91,12 @@ pub(crate) fn convert(
 ) -> Result<Edit, LineNote> {
     let wrapped = wrap(table, options, host)?;
     // A second pass, because a new line may be one more time of a job that is already converted.
-    let wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
-    let aligned = align(&wrapped_table)?;
+    let mut wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
+    // A job that has only now been locked takes the options of any comment above it.
+    for (new, old) in wrapped_table.jobs.iter_mut().zip(&table.jobs) {
+        new.is_directive_stray &= mentions_dblock(old);
+    }
+    let aligned = align(&wrapped_table, options)?;
 
     // A line that the first pass has changed already has its note.
     let mut notes = aligned.notes;
@@ -120,7 +124,8 @@ fn wrap(
         // That program would write the line again, and no comment can be put between its lines.
         let is_left_to_its_writer =
             job.marker.is_some() && job.directive.is_none() && options.mode != Mode::Filter;
-        if job.is_skipped() {
+        let keeps_lock = job.is_directive_stray && mentions_dblock(job);
+        if job.is_skipped() && !keeps_lock {
             skip_job(job, options.mode, &mut changes)?;
         } else if mentions_dblock(job) {
             let Some(locked) = Locked::of(job) else {
@@ -159,6 +164,10 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
             let summary = format!("left to each host again{}", advice_to_retire(&locked));
             changes.set(job, unwrapped(job, &locked), &summary)?;
         }
+        None if job.is_directive_stray => changes.note(
+            job,
+            "left to each host, by a comment that may be meant for the commented-out entry above",
+        ),
         None => changes.note(job, "left to each host"),
     }
     Ok(())
@@ -219,12 +228,12 @@ fn note_on_first_word(
 }
 
 /// Makes the options of each line agree with its fields and its comment.
-fn align(table: &Table<'_>) -> Result<Edit, LineNote> {
+fn align(table: &Table<'_>, options: &ConvertOptions<'_>) -> Result<Edit, LineNote> {
     let mut changes = Changes::default();
     let named = named_keys(table);
     for lines in scheduled(table)? {
         for line in &lines {
-            align_line(line, &lines, &named, &mut changes)?;
+            align_line(line, &lines, &named, options, &mut changes)?;
         }
     }
     Ok(changes.apply(table))
@@ -234,19 +243,26 @@ fn align_line(
     line: &ScheduledLine<'_>,
     lines_of_job: &[ScheduledLine<'_>],
     named: &NamedKeys,
+    options: &ConvertOptions<'_>,
     changes: &mut Changes,
 ) -> Result<(), LineNote> {
     let ScheduledLine { job, locked, .. } = line;
     let is_converted = locked.is_converted(job, named);
     let mut wanted = BTreeMap::new();
     let mut summary = "took its options from its comment".to_owned();
-    let corrected = line.corrected_every(lines_of_job);
-    if let Some(every) = corrected.or_else(|| line.every_without_ignored_zone(lines_of_job)) {
+    let mut corrected = line.corrected_every(lines_of_job);
+    let mut without_zone = None;
+    if options.is_scheduler_known {
+        without_zone = line.every_without_ignored_zone(lines_of_job);
+    } else if let Some(zone) = line.ignored_zone() {
+        corrected = corrected.map(|fields| zone + &fields);
+    }
+    if let Some(every) = corrected.as_ref().or(without_zone.as_ref()) {
         summary = format!("--every is now '{every}'");
-        if line.every_without_ignored_zone(lines_of_job).is_some() {
+        if without_zone.is_some() {
             summary += "; convert all hosts between two runs, or the job may run twice";
         }
-        wanted.insert("every", format!("--every {}", quoted(&every)));
+        wanted.insert("every", format!("--every {}", quoted(every)));
     }
     if let Some(grace) = times::grace(lines_of_job.iter().map(|line| &line.times))
         && locked.option("grace").is_none()
@@ -255,7 +271,9 @@ fn align_line(
         summary = format!("--grace is now {grace}");
         wanted.insert("grace", format!("--grace {grace}"));
     }
-    wanted.extend(options_in_comment(job)?);
+    if !job.is_directive_stray {
+        wanted.extend(options_in_comment(job)?);
+    }
     let command = with_options(job, locked, wanted);
     if is_converted || command != job.command {
         verify(job, &command)?;

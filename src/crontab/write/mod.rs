@@ -7,12 +7,9 @@
 //! | `comments.rs` | the `# dblock:` comment above it |
 //! | `keys.rs` | one key for the lines of a job, and different keys for different jobs |
 //! | `remedies.rs` | what to write instead, for each doubt |
-//! | `exit_status.rs`, `edits.rs` | what to write instead of a command that hides the status of its job |
 
 pub(super) mod comments;
 pub(super) mod convert;
-mod edits;
-pub(super) mod exit_status;
 pub(super) mod keys;
 pub(super) mod remedies;
 pub(super) mod wrapper;

@@ -27,6 +27,8 @@ pub(crate) struct ConvertOptions<'a> {
     /// on the answer, so it has to be the same in all versions.
     pub has_password: fn(&str) -> bool,
     pub mode: Mode,
+    /// Whether the user has said which cron runs the crontab. An image that has BusyBox may use another.
+    pub is_scheduler_known: bool,
     /// The lines whose jobs get [`LONG_TTL`].
     pub long_ttl_lines: &'a [usize],
     /// The lines whose jobs get `--keep-output`.

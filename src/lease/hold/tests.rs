@@ -279,7 +279,7 @@ fn last_tries(lease: &mut HeldLease, mut now: Tick, took: Duration, end: Tick) -
             }
             Some(StoreRequest::Renew) => Reply::Renewed(Err(refused())),
             Some(StoreRequest::Release(_)) => Reply::Released(Err(refused())),
-            Some(StoreRequest::Record) | None => {
+            Some(StoreRequest::Record | StoreRequest::Peek(_)) | None => {
                 now = lease.wake_at().unwrap_or(end);
                 continue;
             }

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use crate::crontab::file_for_errors;
 use crate::health::suggestions::way_to_free;
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Ending, Entry, Holder, Key, Kind, SHARED, State};
@@ -294,7 +295,7 @@ impl Card {
 
     /// Says where to look for the cause of a failure whose output the store does not have.
     fn where_output_is(&mut self, facts: Facts<'_>) {
-        const PLACES: &str = "look in cron's mail, or in the job's log";
+        const PLACES: &str = "look in cron's mail, the entry's redirection or the job's log";
         let Some(run) = facts.past.last.as_ref().filter(|_| facts.past.failures > 0) else {
             // Only a history can keep output.
             return self.add("output", &format!("{PLACES} on the host that ran it"));
@@ -302,7 +303,19 @@ impl Card {
         if run.ending == Ending::NotStarted {
             return;
         }
-        self.add("output", &format!("{PLACES} on {}", run.claimant.host));
+        let host = &run.claimant.host;
+        match file_for_errors(&shown_command(&run.claimant.command)).as_deref() {
+            Some("/dev/null") => {
+                return self.add("output", "its command redirects it to /dev/null");
+            }
+            Some(file) => {
+                return self.add(
+                    "output",
+                    &format!("its command redirects it to {file} on {host}"),
+                );
+            }
+            None => self.add("output", &format!("{PLACES} on {host}")),
+        }
         let mut options = facts.past.details.options.iter();
         let has_option = options.any(|option| option == "--keep-output");
         // A run that never ends its lease leaves no output, whatever its options are.

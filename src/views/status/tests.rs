@@ -218,14 +218,15 @@ fn a_card_without_output_says_where_to_look() {
         let overview = overview_of(&[("k", scenario)]);
         card(&Key::from_store("k".into()), &overview, None, screen(80))
     };
-    let hint = "  output    look in cron's mail, or in the job's log on web-2
+    let hint = "  output    look in cron's mail, the entry's redirection or the job's log on
+            web-2
             to see its last lines here, run the job with --keep-output
 ";
     assert!(card("failed 1h").contains(hint), "{}", card("failed 1h"));
     assert!(!card("failed 2h, ok 1h").contains("output"));
     let without_history = card("daily, ok 2d, failed 1h, no-history");
     assert!(
-        without_history.contains("on the host that ran it"),
+        without_history.contains("host that ran it"),
         "{without_history}"
     );
     assert!(

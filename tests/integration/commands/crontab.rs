@@ -4,6 +4,7 @@ mod exit_status;
 mod fleet;
 mod install;
 mod keys_of_others;
+mod questions;
 
 use std::collections::BTreeMap;
 use std::fs;

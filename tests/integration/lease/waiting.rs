@@ -199,6 +199,9 @@ fn timing_a_terminal_warns_that_a_shortened_key_is_another_lock() {
     terminal.expect("\"report\" is another lock than \"report-5bb2\"");
     terminal.expect("second");
     terminal.end().code(0);
+    let mut without_wait = Terminal::of(&store, "dblock run --key report -- true");
+    without_wait.expect("\"report\" is another lock than \"report-5bb2\"");
+    without_wait.end().code(0);
     let in_script = store.run("report").arg("--wait").job("true");
     in_script.run().code(0).quiet();
     gate.open();

@@ -3,110 +3,27 @@
 use super::*;
 
 fn notes_on_checks(text: &str) -> Vec<LineNote> {
-    let on_checks = advice_for(text).into_iter().filter(is_on_host_check);
-    Vec::from_iter(on_checks.map(|it| it.note))
-}
-
-/// Each row has a command, and words of its advice if it is to have any.
-fn assert_advice(table: &'static str) {
-    for (command, words) in cases(table) {
-        let text = format!(
-            "# dblock: --key n\n0 2 * * * {}\n",
-            command.replace("JOB", "/opt/job")
-        );
-        let text = converted(&text, Some(Format::User)).expect(&text).text;
-        assert_one_note(&notes_on_checks(&text), words, &text);
-        let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
-        assert_eq!(review(&table, &FakeHost), [], "{text}");
-    }
+    let advice = advice_for(text).into_iter().filter(is_on_host_check);
+    advice.map(|it| it.note).collect()
 }
 
 #[test]
-fn a_check_that_skips_the_job_with_status_0_is_pointed_out() {
-    let table = r#"
-        ./check || exit 0; JOB                           => check seems to decide
-        ./check || exit 0; rsync a b | logger            => check seems to decide
-        ./check || exit 0; JOB || true                   => check seems to decide
-        ./check || exit 0; curl -f u                     => check seems to decide
-        ./standby && exit; JOB                           => standby seems to decide
-        ! ./check || JOB                                 => check seems to decide
-        if ./check; then JOB; fi                         => check seems to decide
-        ./check; [ $? = 0 ] || exit 0; JOB               => check seems to decide
-        /opt/pre; ./check $(date +\%F) || exit 0; JOB    => check seems to decide
-        (./check || exit 0; JOB) 2>&1 | logger           => check seems to decide
-        flock /l -c './check || exit 0; JOB'             => check seems to decide
-        docker exec db sh -c './check || exit 0; JOB'    => check seems to decide
-        curl -f u || exit 0; JOB                         => curl seems to decide
-        curl -f u || { echo standby; exit 0; }; JOB      => curl seems to decide
-        curl -f u/replica && exit 0; JOB                 => curl seems to decide
-        curl -f u || { date | logger; exit 0; }; JOB     => curl seems to decide
-        if ./check; then JOB || true; fi                 => check seems to decide
-        if ./check; then JOB; echo done; fi              => check seems to decide
-        if ./check; then curl -f https://a/cron.php; fi  => check seems to decide
-        /opt/pre; ./check || exit 0; psql -c x           => check seems to decide
-        echo x | ./check || exit 0; JOB                  => check seems to decide
-        A=db1; /opt/is-primary $A || exit 0; JOB         => is-primary seems to decide
-        [ "$(hostname)" = db1 ] || exit 0; JOB           => a test seems to decide
-        A=db1; [ "$(hostname)" = $A ] || exit 0; JOB     => a test seems to decide
-        if ./standby; then :; else JOB; fi               => standby seems to decide
-        test -f /active && JOB || true                   => a test seems to decide
-        if JOB; then /opt/upload; fi                     => if that is only a check
-        ./check; case $? in 0) JOB;; esac                => check seems to decide
-        case $(hostname) in db1) JOB;; esac              => a 'case' seems to decide
-        cd /srv || exit 0; JOB                           => cd seems to decide
-        [ -f /etc/standby ] || JOB                       => a test seems to decide
-        f=/etc/active; [ -f $f ] || exit 0; JOB          => a test seems to decide
-        r=$(./role); [ "$r" = active ] || exit 0; JOB    => a test seems to decide
-        [ -f /in/$(date +\%F) ] || exit 0; JOB           => a test seems to decide"#;
-    assert_advice(table);
-}
-
-#[test]
-fn a_request_for_the_role_of_the_host_is_pointed_out_with_any_status() {
-    let table = "
-        curl -f http://db:8008/primary && JOB            => curl seems to decide
-        curl -f u/primary && JOB || true                 => curl seems to decide
-        curl -f db:8008/leader?lag=1 && curl -f u/run    => curl seems to decide
-        wget -qO- u/is_master/ || exit; JOB              => wget seems to decide
-        set -e; curl -f u/primary; JOB                   => curl seems to decide
-        curl -f u/isLeader | jq -e . && JOB              => jq seems to decide
-        bash -o pipefail -c 'curl -f u/primary && JOB | ts' => curl seems to decide
-        curl u/master-backup/start && JOB                =>
-        curl -f https://primary && JOB                   =>
-        curl -f u/sync-master-data && curl u             =>
-        curl -fo a.tgz u/tarball/master && JOB           =>
-        curl u/primary || true; JOB                      =>
-        JOB && { curl u/primary || true; }               =>";
-    assert_advice(table);
-}
-
-#[test]
-fn other_conditions_are_not_taken_for_checks_of_the_host() {
+fn two_patterns_count_as_a_check_of_the_host() {
     let table = r"
-        cd /srv && JOB                                   =>
-        set -e; cd /srv && JOB; echo done                =>
-        sleep 5; JOB                                     =>
-        bash -o pipefail -c 'JOB | gzip >f'              =>
-        JOB; s=$?; case $s in 0) /opt/b;; esac; exit $s  =>
-        case $(date +\%u) in 7) JOB;; esac               =>
-        cd /srv && JOB || true                           =>
-        cd /srv && JOB || exit 0                         =>
-        /opt/pre || exit; JOB                            =>
-        JOB && /opt/upload || true                       =>
-        (flock -n 9 || exit 0; JOB) 9>/l                 =>
-        JOB || /opt/notify                               =>
-        JOB && exit; sleep 9; JOB                        =>
-        JOB && exit; /opt/notify; exit 1                 =>
-        if JOB; then curl u; fi                          =>
-        JOB || exit; [ -f old ] || exit 0; rm old        =>
-        JOB; s=$?; [ $s = 0 ] || exit $s; /opt/upload    =>
-        e=0; JOB || e=1; [ $e = 0 ] || exit $e; /opt/b   =>
-        [ $(date +\%u) = 7 ] && JOB                      =>
-        d=$(date +\%u); [ $d = 7 ] || exit 0; JOB        =>
-        date +\%u | grep -q 7 || exit 0; JOB             =>
-        for f in *; do [ -f $f ] || continue; JOB || exit; done =>";
-    assert_advice(table);
+        ./check || exit 0; ./job                   => check seems to decide
+        cd /srv; [ -f active ] || exit 0; ./job    => a test seems to decide
+        curl -fs db:8008/primary && ./job          => curl seems to decide
+        if curl -f db/leader; then ./job; fi       => curl seems to decide
+        curl -f db/sync-master-data && ./job       =>
+        ./job && curl db/master                    =>
+        ./job || exit 0; date                      =>
+        ./prepare || exit; ./job                   =>
+        (flock -n 9 || exit 0; ./job) 9>/l         =>
+        [ $(date +\%u) = 7 ] || exit 0; ./job      =>";
+    for (script, words) in cases(table) {
+        let text = format!("{START}k -- sh -c '{}'", script.trim());
+        assert_one_note(&notes_on_checks(&text), words, &text);
+    }
 }
 
 #[test]

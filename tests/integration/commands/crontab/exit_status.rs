@@ -23,15 +23,13 @@ fn suggested_entry(command: &str) -> String {
 #[test]
 fn the_suggested_entry_fails_if_the_job_fails_and_only_then() {
     // `curl` stands for a ping service that is down.
-    for (ending, pings_after_success, pings_after_failure) in [
-        ("2>&1 | cat >>log", "", ""),
-        ("|| echo failed", "", ""),
-        ("; curl status-$?", "status-0\n", "status-3\n"),
-        ("&", "", ""),
-        ("&& curl ping", "ping\n", ""),
-        ("&& curl ping || curl fail-$?", "ping\n", "fail-3\n"),
+    for (ending, pings_after_success) in [
+        ("2>&1 | cat >>log", ""),
+        ("&", ""),
+        ("&>log", ""),
+        ("&& curl ping", "ping\n"),
     ] {
-        for (status, pings) in [(0, pings_after_success), (3, pings_after_failure)] {
+        for (status, pings) in [(0, pings_after_success), (3, "")] {
             let fleet = Fleet::embedded();
             let directory = fleet.store.file("");
             for (name, script) in [
@@ -79,7 +77,7 @@ fn the_advice_changes_no_status_and_is_counted_where_it_is_not_shown() {
     crontab(&["--check", "--strict", "-v"], text.text())
         .code(0)
         .stdout("no problems\n")
-        .says(&["the exit status of gzip, not of dump"]);
+        .says(&["a pipe hides the job's exit status"]);
 }
 
 #[test]
@@ -93,7 +91,7 @@ fn a_mistake_in_another_line_does_not_make_cron_mail_the_advice() {
     crontab(&["--check", "--strict"], &text).code(1).quiet();
     crontab(&["--check", "--strict", "-v"], &text)
         .code(1)
-        .says(&["the exit status of gzip, not of dump"]);
+        .says(&["a pipe hides the job's exit status"]);
 }
 
 #[test]

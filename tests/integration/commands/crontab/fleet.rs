@@ -43,9 +43,7 @@ fn install_on(host: &Host, name: &str) -> Terminal {
 fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
     let host = on_server(CRONTAB, "");
     let first = [
-        (ONE, ""),
-        (ONE, ""),
-        (ONE, "every"),
+        (ONE, "3"),
         ("[EVERY/one] ", ""),
         (RERUN, ""),
         (TTL, ""),
@@ -92,7 +90,7 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
         (ALERT, ""),
         (INSTALL, "no"),
     ];
-    assert_eq!(answer(declining, &[&first[..7], &last].concat()), 64);
+    assert_eq!(answer(declining, &[&first[..5], &last].concat()), 64);
 }
 
 #[test]

@@ -234,9 +234,8 @@ fn user_decides_in_a_terminal_and_is_not_asked_twice() {
     let host = Host::new(&format!("{REPORT}{LOGS}@daily /opt/other.sh\n"));
     let answers = [
         ("[ONE/every] ", "n"),
-        ("Type one or every", "e"),
+        ("Type one, every, or numbers", "1"),
         ("[EVERY/one] ", "ONE"),
-        ("[ONE/every] ", ""),
         ("[NO/yes] ", "y"),
         (OUTPUT, "no"),
         (PREFER, "no"),

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::install::{ALERT, Host, INSTALL, OUTPUT, PREFER, answer};
+use super::install::{ALERT, Host, INSTALL, PREFER, answer};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::skip::skipped;
 
@@ -60,7 +60,6 @@ fn twin_on_another_host_is_named_and_never_retired() {
         ("[same/another] ", ""),
         ("Type same or another: ", "same"),
         ("[NO/yes] ", ""),
-        (OUTPUT, "no"),
         (PREFER, "no"),
         (ALERT, "no"),
         (INSTALL, ""),

@@ -1,0 +1,105 @@
+//! The scripts and groups around a job, from the outermost one inwards.
+
+use crate::crontab::judge::roles::does_work;
+use crate::crontab::read::shell::{self, ShellToken};
+use crate::crontab::read::steps::{ShellStep, shell_call, steps};
+use crate::crontab::read::syntax::{self, AndOr, Command, CommandKind};
+
+/// How many scripts and groups may enclose a command that is looked at.
+const DEPTH_MAX: usize = 3;
+
+/// A list of commands, with the settings of the shell that runs it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Script<'a> {
+    pub list: &'a [AndOr<'a>],
+    /// The number of scripts and groups around its commands.
+    depth: usize,
+    /// The word before `-c`, or an empty text for the shell of cron.
+    pub shell: &'a str,
+    pub has_pipefail: bool,
+    pub has_errexit: bool,
+    /// Whether an `|| true` follows it.
+    pub is_failure_ignored: bool,
+}
+
+/// Returns the first thing that `look` finds in a command, or in a script or group around its job.
+pub(super) fn find<T>(
+    command: &[ShellToken],
+    look: &impl Fn(Script<'_>) -> Option<T>,
+) -> Option<T> {
+    let list = &syntax::parse(command)?;
+    Script {
+        list,
+        ..Script::default()
+    }
+    .find(look)
+}
+
+impl<'a> Script<'a> {
+    fn find<T>(mut self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
+        for set in self.steps().filter(|step| step.is_one_of("set")) {
+            let is_errexit =
+                |word: &str| word == "errexit" || (word.starts_with('-') && word.contains('e'));
+            self.has_errexit |= set.arguments().any(is_errexit);
+            self.has_pipefail |= set.arguments().any(|word| word == "pipefail");
+        }
+        look(self).or_else(|| self.find_inside(look))
+    }
+
+    /// Enters only one command of each list, so the time is linear at any nesting.
+    fn find_inside<T>(self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
+        let (and_or, command) = self.first_work().filter(|_| self.depth < DEPTH_MAX)?;
+        let inner = Script {
+            depth: self.depth + 1,
+            is_failure_ignored: !self.counts_failure_of(and_or),
+            ..self
+        };
+        match &command.kind {
+            CommandKind::Group(list) => Script { list, ..inner }.find(look),
+            CommandKind::Simple => {
+                let call = shell_call(command.tokens)?;
+                let tokens = shell::tokens(&call.script.text)?;
+                let script = Script {
+                    list: &syntax::parse(&tokens)?,
+                    shell: &call.program.text,
+                    has_pipefail: call.has_option("pipefail"),
+                    has_errexit: call.has_errexit(),
+                    ..inner
+                };
+                script.find(look)
+            }
+            CommandKind::Compound => None,
+        }
+    }
+
+    /// Returns the first command that does more than prepare, and the part of the list that has it.
+    pub(super) fn first_work(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
+        let and_or = self.list.iter().find(|it| has_work(it.tokens))?;
+        Some((and_or, commands(and_or).find(|it| has_work(it.tokens))?))
+    }
+
+    /// Returns whether the user has not declared with `|| true` that a failure is fine.
+    pub(super) fn counts_failure_of(self, and_or: &AndOr<'_>) -> bool {
+        let last = and_or.pipelines.last().filter(|last| last.runs_on_failure);
+        let ends_in_true =
+            last.is_some_and(|last| ["true", ":"].contains(&last.tokens[0].file_name()));
+        !self.is_failure_ignored && !ends_in_true
+    }
+
+    pub(super) fn steps(self) -> impl Iterator<Item = ShellStep> {
+        self.list.iter().flat_map(|and_or| steps(and_or.tokens))
+    }
+}
+
+pub(super) fn commands<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a Command<'a>> {
+    and_or.pipelines.iter().flat_map(|it| &it.commands)
+}
+
+pub(super) fn has_work(tokens: &[ShellToken]) -> bool {
+    steps(tokens).iter().any(does_work)
+}
+
+/// Returns whether a command starts one of these programs.
+pub(super) fn starts(tokens: &[ShellToken], programs: &str) -> bool {
+    steps(tokens).iter().any(|step| step.is_one_of(programs))
+}

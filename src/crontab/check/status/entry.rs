@@ -1,0 +1,177 @@
+//! The entry to write instead of one that breaks a rule. There is one only for the plain shape of
+//! that rule, where the change cannot alter anything else.
+
+use super::rules::{Rule, redirects_as_in_bash};
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::check::scripts::{commands, has_work, starts};
+use crate::crontab::host::{CronHost, need_of_shell};
+use crate::crontab::judge::roles::{FILTERS, is_test};
+use crate::crontab::read::command::are_plain_words;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::Locked;
+use crate::crontab::read::passwords::without_piped_password;
+use crate::crontab::read::shell::{self, ShellToken, TokenKind, quoted, unquoted};
+use crate::crontab::read::steps::{is_among, shell_call, steps};
+use crate::crontab::read::syntax::{self, AndOr, CommandKind, Pipeline, span_of};
+use crate::masking::without_likely_passwords;
+
+/// Programs that may stop reading early, or write for ever. Under `pipefail`, that fails a good run.
+const PIPE_BREAKERS: &str = "awk head sed yes";
+
+/// The parts of an entry that a rule may change.
+struct Replacement {
+    /// With its options, apart from `-c`.
+    shell: String,
+    script: String,
+    on_success: Option<String>,
+}
+
+/// Returns the entry with the same key, and with its secrets masked.
+pub(super) fn corrected(
+    rule: Rule,
+    job: &JobLine<'_>,
+    locked: &Locked<'_>,
+    host: &dyn CronHost,
+) -> Option<String> {
+    let [shell, option, script] = locked.command else {
+        return None;
+    };
+    if option.text != "-c" || !is_among("ash bash dash sh", shell.file_name()) {
+        return None;
+    }
+    let text = unquoted(job.written(script))?;
+    let tokens = shell::tokens(&text)?;
+    let list = syntax::parse(&tokens)?;
+    let work = plain_work(&list)?;
+    let mut new = Replacement {
+        shell: job.written(shell).to_owned(),
+        script: text.clone(),
+        on_success: None,
+    };
+    match (rule, work) {
+        (Rule::Background, [only]) if only.commands.len() == 1 => {
+            new.script = in_foreground(&text, &tokens);
+        }
+        (Rule::Pipe, [only]) if suits_pipefail(only, &text) => {
+            new.shell = format!("{} -o pipefail", shell_with_pipefail(shell, job, host));
+        }
+        (Rule::Ping, [main, ping])
+            if locked.option("on-success").is_none() && suits_hook(ping, main, &tokens) =>
+        {
+            new.script.truncate(span_of(main.tokens).end);
+            new.on_success = Some(text[span_of(ping.tokens)].to_owned());
+        }
+        _ => return None,
+    }
+    let entry = new.entry(job, locked, host);
+    // A message would show a tab, or a letter in another encoding, as something else.
+    let survives_printing = entry.chars().all(|it| it == ' ' || it.is_ascii_graphic());
+    survives_printing.then_some(entry)
+}
+
+/// Returns the pipelines that follow any `cd` or the like, if the script has nothing else.
+fn plain_work<'a>(list: &'a [AndOr<'a>]) -> Option<&'a [Pipeline<'a>]> {
+    let (last, earlier) = list.split_last()?;
+    let is_simple = list.iter().flat_map(commands).all(|command| {
+        matches!(command.kind, CommandKind::Simple)
+            && shell_call(command.tokens).is_none()
+            && !steps(command.tokens).iter().any(is_test)
+    });
+    let only_prepares = |it: &AndOr<'_>| !it.is_in_background && !has_work(it.tokens);
+    let has_or = last.pipelines.iter().any(|it| it.runs_on_failure);
+    let start = last.pipelines.iter().position(|it| has_work(it.tokens))?;
+    (is_simple && earlier.iter().all(only_prepares) && !has_or).then(|| &last.pipelines[start..])
+}
+
+/// Returns a script without its final `&`, and with `>file 2>&1` for each `&>file`.
+fn in_foreground(text: &str, tokens: &[ShellToken]) -> String {
+    let mut script = String::new();
+    let mut copied_up_to = 0;
+    for pair in tokens.windows(2) {
+        if let [operator, file] = pair
+            && redirects_as_in_bash(operator)
+            && file.is_word()
+        {
+            script += &text[copied_up_to..operator.span.start];
+            // In `job 1&>file`, the 1 is an argument.
+            if !script.ends_with(' ') {
+                script.push(' ');
+            }
+            script += &text[operator.span.start + 1..file.span.end];
+            script += " 2>&1";
+            copied_up_to = file.span.end;
+        }
+    }
+    let last_word = tokens.iter().rfind(|token| !token.is(&["&"]));
+    script + &text[copied_up_to..last_word.map_or(text.len(), |it| it.span.end)]
+}
+
+fn suits_pipefail(pipeline: &Pipeline<'_>, script: &str) -> bool {
+    // The `echo` of dash expands sequences such as `\n`, and that of bash does not.
+    let has_escape = script.replace("\\%", "").contains('\\');
+    !starts(pipeline.tokens, PIPE_BREAKERS)
+        && !starts(pipeline.tokens, &FILTERS.join(" "))
+        && !has_escape
+}
+
+fn shell_with_pipefail<'a>(
+    shell: &ShellToken,
+    job: &'a JobLine<'_>,
+    host: &dyn CronHost,
+) -> &'a str {
+    let lacks_bash = !host.finds("bash", job.path());
+    let is_ash = job.format == Format::Busybox && lacks_bash;
+    if is_among("ash bash", shell.file_name()) || is_ash {
+        job.written(shell)
+    } else if lacks_bash && host.finds("/bin/bash", "") {
+        "/bin/bash"
+    } else {
+        "bash"
+    }
+}
+
+/// Returns whether a ping does the same in a hook, which has /bin/sh and dblock's own directory and
+/// variables.
+fn suits_hook(ping: &Pipeline<'_>, main: &Pipeline<'_>, script: &[ShellToken]) -> bool {
+    let start_of_main = span_of(main.tokens).start;
+    let preparation = &script[..script.partition_point(|it| it.span.start < start_of_main)];
+    let needs_no_preparation = match preparation {
+        [] => true,
+        [cd, _, _] => cd.text == "cd" && !ping.tokens.iter().any(ShellToken::has_substitution),
+        _ => false,
+    };
+    let needs_no_file = ping.tokens.windows(2).all(|pair| {
+        pair[0].kind != TokenKind::Redirection || is_among("/dev/null 1", &pair[1].text)
+    });
+    needs_no_preparation && needs_no_file && !ping.tokens.iter().any(redirects_as_in_bash)
+}
+
+impl Replacement {
+    fn entry(&self, job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> String {
+        let span = span_of(locked.command);
+        let options = job.command[..span.start].trim_end().trim_end_matches("--");
+        let mut command = options.trim_end().to_owned();
+        if let Some(hook) = &self.on_success {
+            command += &format!(" --on-success {}", quoted(&without_likely_passwords(hook)));
+        }
+        command += &format!(" -- {}{}", self.job(job, host), &job.command[span.end..]);
+        let head = job.head.trim_start().replace('\t', " ");
+        let entry = [&head, &command, job.tail.trim_end()].concat();
+        let tokens = shell::tokens(&command).unwrap_or_default();
+        without_likely_passwords(&without_piped_password(&entry, &command, &tokens))
+    }
+
+    /// Returns what follows the `--`. Like a conversion, it has a shell only if it needs one.
+    fn job(&self, job: &JobLine<'_>, host: &dyn CronHost) -> String {
+        let tokens = shell::tokens(&self.script).unwrap_or_default();
+        let is_plain = tokens.first().is_some_and(|program| {
+            are_plain_words(&tokens) && need_of_shell(job, &program.text, host).is_none()
+        });
+        if is_plain && self.shell == job.shell() {
+            return self.script.clone();
+        }
+        // Before the quoting, so that a mask stands for a secret together with its own quotes.
+        let script = without_likely_passwords(&self.script);
+        format!("{} -c {}", self.shell, quoted(&script))
+    }
+}

@@ -1,0 +1,93 @@
+//! The remarks on entries whose exit status is not that of their job.
+//!
+//! Cron never looks at the status, so people end their entries in anything. dblock records it as
+//! the job's result. `rules.rs` finds such entries, and `entry.rs` writes what to use instead.
+
+mod entry;
+mod rules;
+
+use std::collections::HashSet;
+
+use self::rules::{Rule, broken_rule};
+use super::scripts;
+use crate::crontab::host::CronHost;
+use crate::crontab::judge::doubts::is_dispatcher;
+use crate::crontab::note::Advice;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::Locked;
+use crate::crontab::read::steps::steps;
+use crate::crontab::read::table::Table;
+
+/// Returns at most one remark for each entry. Only the first of each rule explains it.
+pub(super) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
+    let mut explained = HashSet::new();
+    let mut remarks = Vec::new();
+    for job in &table.jobs {
+        let Some(locked) = Locked::of(job) else {
+            continue;
+        };
+        let Some(rule) = rule_for(job, &locked, host) else {
+            continue;
+        };
+        let mut text = if explained.insert(rule) {
+            format!("{}; {}", problem(rule), explanation(rule))
+        } else {
+            format!("{}, as above", problem(rule))
+        };
+        let entry = entry::corrected(rule, job, &locked, host);
+        if let Some(entry) = &entry {
+            if entry.contains("***") {
+                text += "; replace each *** with all that it hides";
+            }
+            text += match rule {
+                Rule::Ping => "; for a mere ping, write instead:",
+                _ => "; write instead:",
+            };
+        }
+        let note = job.note(text);
+        remarks.push(Advice { note, entry });
+    }
+    remarks
+}
+
+fn rule_for(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> Option<Rule> {
+    let only_starts_others =
+        locked.value("leftovers") == Some("leave") || is_dispatcher(job, &steps(locked.command));
+    if only_starts_others || job.cut.is_some() {
+        return None;
+    }
+    scripts::find(locked.command, &|script| {
+        broken_rule(script, host.is_dash(script.shell, job.path()))
+    })
+}
+
+fn problem(rule: Rule) -> &'static str {
+    match rule {
+        Rule::Background => "the job runs in the background",
+        Rule::Pipe => "a pipe hides the job's exit status",
+        Rule::LaterCommand => "dblock sees only the last command's exit status",
+        Rule::Ping => "a request that fails would fail the finished job",
+        Rule::CurlWithoutFail => "curl lacks --fail",
+    }
+}
+
+fn explanation(rule: Rule) -> &'static str {
+    match rule {
+        Rule::Background => {
+            "its failure then counts as a success, so leave out the &, and under sh use \
+             '>file 2>&1' for '&>file'"
+        }
+        Rule::Pipe => {
+            "use 'bash -o pipefail -c', or a file in place of a pipe to grep, head or the like"
+        }
+        Rule::LaterCommand => {
+            "keep the job's, as in 'job; s=$?; ...; exit $s', or move this into a script"
+        }
+        Rule::Ping => {
+            "if it is only a ping, make it in --on-success, once every host has dblock 0.2.4 or newer"
+        }
+        Rule::CurlWithoutFail => {
+            "without that option, an HTTP error such as 500 counts as a success"
+        }
+    }
+}

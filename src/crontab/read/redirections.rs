@@ -1,0 +1,69 @@
+//! Where a command sends its output.
+
+use super::command::is_preparation;
+use super::shell::{self, ShellToken, TokenKind};
+use super::steps::shell_call;
+use super::syntax;
+
+/// Returns the file that gets the errors of `SHELL -c SCRIPT`, if all work in the script has both of
+/// its streams redirected.
+pub(crate) fn file_for_errors(command: &str) -> Option<String> {
+    let call = shell_call(&shell::tokens(command)?)?;
+    let tokens = shell::tokens(&call.script.text)?;
+    let list = syntax::parse(&tokens)?;
+    let pipelines = list.iter().flat_map(|and_or| &and_or.pipelines);
+    let mut file = None;
+    for command in pipelines.flat_map(|pipeline| &pipeline.commands) {
+        if !is_preparation(command.tokens) {
+            // The redirections of a group follow its last operator.
+            let end = command.tokens.rsplit(ShellToken::is_control).next()?;
+            file = file.or(Some(of_simple_command(end)?));
+        }
+    }
+    file.map(str::to_owned)
+}
+
+fn of_simple_command(tokens: &[ShellToken]) -> Option<&str> {
+    let mut output = None;
+    let mut errors = None;
+    for pair in tokens
+        .windows(2)
+        .filter(|pair| pair[0].kind == TokenKind::Redirection)
+    {
+        match (pair[0].descriptor, &*pair[0].text, &*pair[1].text) {
+            (None | Some(1), ">" | ">>", file) => output = Some(file),
+            (Some(2), ">" | ">>", file) => errors = Some(file),
+            (Some(2), ">&", "1") => errors = output,
+            (None | Some(1), ">&", "2") => output = errors,
+            (None, "&>" | "&>>", file) => {
+                output = Some(file);
+                errors = Some(file);
+            }
+            _ => {}
+        }
+    }
+    // These still reach dblock.
+    let is_elsewhere = |file: &&str| !file.starts_with("/dev/std");
+    output.filter(is_elsewhere).and(errors.filter(is_elsewhere))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_streams_of_all_work_have_to_be_redirected() {
+        for (script, expected) in [
+            ("job >/dev/null 2>&1", Some("/dev/null")),
+            ("cd /srv && job >>out 2>>err", Some("err")),
+            ("(a; b) &>log", Some("log")),
+            ("job >log", None),
+            ("job 2>&1 >log", None),
+            ("job >/dev/stdout 2>&1", None),
+            ("a && b >log 2>&1", None),
+        ] {
+            let file = file_for_errors(&format!("/bin/sh -c '{script}'"));
+            assert_eq!(file.as_deref(), expected, "{script}");
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Which questions `--install` asks, and what it leaves out for a job that redirects its output.
+
+use super::install::{Host, INSTALL, OUTPUT, PREFER, answer};
+use super::{NIGHTLY, crontab};
+use crate::support::store::TestStore;
+
+#[test]
+fn install_asks_once_about_plain_jobs_and_keeps_no_output_that_is_redirected() {
+    let jobs = ["/opt/a", "/opt/b", "/opt/c >/dev/null 2>&1"];
+    let host = Host::new(&jobs.map(|job| format!("{NIGHTLY}{job}\n")).concat());
+    let answers = [
+        ("[ONE/every] ", "4"),
+        ("numbers from 1 to 3", "2"),
+        ("[NO/yes] ", ""),
+        (OUTPUT, ""),
+        (PREFER, "no"),
+        ("Add that line? ", "no"),
+        (INSTALL, ""),
+    ];
+    assert_eq!(
+        answer(host.type_in("dblock crontab --install"), &answers),
+        0
+    );
+    let installed = host.read("installed");
+    let skipped = format!("--keep-output -- /opt/a\n# dblock: skip\n{NIGHTLY}/opt/b\n");
+    assert!(installed.contains(&skipped), "{installed}");
+    assert!(
+        installed.contains("--tries 1 -- /bin/sh -c '/opt/c"),
+        "{installed}"
+    );
+}
+
+#[test]
+fn enter_does_not_take_a_lock_off() {
+    let locked = crontab(&[], &format!("{NIGHTLY}/opt/a\n")).code(0);
+    let text = format!("# dblock: skip\n{}", locked.text());
+    let host = Host::new(&text);
+    let terminal = host.type_in("dblock crontab --install");
+    assert_eq!(answer(terminal, &[("new crontab? [NO/yes] ", "")]), 64);
+    assert_eq!(host.read("installed"), text);
+    host.install("--yes").code(0);
+    assert!(!host.read("installed").contains("dblock run"));
+}
+
+#[test]
+fn status_names_the_file_to_which_a_failed_job_has_written() {
+    let store = TestStore::embedded();
+    let job = "./missing >>job.log 2>&1";
+    store
+        .run("k")
+        .cwd(&store.file(""))
+        .args(["--every", "1d"])
+        .job(job)
+        .run()
+        .fails();
+    let card = store.shell("dblock status k").run();
+    assert!(
+        card.text().contains("redirects it to job.log on "),
+        "{}",
+        card.text()
+    );
+    assert!(!card.text().contains("--keep-output"), "{}", card.text());
+}
