@@ -267,7 +267,9 @@ pub(super) fn required_key(args: &KeyArgs) -> Result<&Key, Error> {
 fn replica_reads(invocation: &Invocation) -> ReplicaReads {
     match invocation {
         Invocation::Status(args) if args.check => ReplicaReads::IfAllHostsAnswer,
-        Invocation::Metrics(_) | Invocation::Alert(_) => ReplicaReads::IfAllHostsAnswer,
+        Invocation::Metrics(_) | Invocation::Alert(_) | Invocation::Init(_) => {
+            ReplicaReads::IfAllHostsAnswer
+        }
         Invocation::Status(_) | Invocation::History(_) => ReplicaReads::EvenInOutage,
         _ => ReplicaReads::Never,
     }

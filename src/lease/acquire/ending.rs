@@ -129,8 +129,10 @@ impl Acquisition {
             // After a first connection, the server may be restarting, and the request may have
             // taken effect.
             StoreError::Unreachable(_) => does_not_wait && self.contact.is_first_call(),
-            // A failover may be under way.
-            StoreError::ReadOnly(_) => does_not_wait && !self.contact.has_returned_rows(),
+            // A failover may be under way, and the next primary may have this caller's row.
+            StoreError::ReadOnly(_) => {
+                does_not_wait && !self.contact.has_returned_rows() && !self.stray_rows.has_own()
+            }
             // The password may be changing, or the service behind `password-command` may be down.
             StoreError::Denied(_) => {
                 let has_no_second_chance =

@@ -106,6 +106,7 @@ impl Host<'_> {
             self.dblock(arguments).code(0).quiet();
         }
         self.assert_prints("metrics", 0, "dblock_up 1");
+        self.dblock("init").code(0);
         let mut store = self.library().store();
         store.holders(None).expect("rows");
         let key = dblock::lock::Key::new("stale").expect("a key");

@@ -70,7 +70,7 @@ fn a_job_survives_a_switchover_of_mysql() {
 
 /// The next primary may never get a commit that comes after `read_only`.
 #[test]
-fn timing_a_grant_does_not_count_if_its_server_became_read_only_meanwhile() {
+fn timing_a_grant_waits_for_a_primary_if_its_server_became_read_only_meanwhile() {
     let pair = Pair::start(Make::Mariadb);
     let store = TestStore::on(pair.primary());
     pair.wait_until_level();
@@ -81,11 +81,13 @@ fn timing_a_grant_does_not_count_if_its_server_became_read_only_meanwhile() {
     );
     let mut keeper = store.database().connect();
     query_on(&mut keeper, "DO GET_LOCK('go',0)").expect("a lock");
-    let url = Account::Administrator.url(store.database(), &pair.both_orders()[0]);
+    let replica = Proxy::start(pair.replica().port());
+    let hosts = format!("{},127.0.0.1:{}", pair.primary().host(), replica.port());
+    let url = Account::Administrator.url(store.database(), &hosts);
     let run = store.run("k").env("DBLOCK_URL", url);
     let run = run
         .args(["--connect-timeout", "30s"])
-        .job("echo ran")
+        .job(&format!("touch '{}'", store.file("ran").display()))
         .start();
     let wait_for_session = |state: &str| {
         let count =
@@ -100,7 +102,13 @@ fn timing_a_grant_does_not_count_if_its_server_became_read_only_meanwhile() {
         wait_for_session("Waiting for%lock");
         drop(keeper);
     });
-    run.wait().code(78).stdout("");
+    wait::until("the run to search for a primary", || {
+        wait::check(replica.connections() > 1, run.facts())
+    });
+    assert!(!store.file("ran").exists());
+    pair.primary().execute("SET GLOBAL read_only=0");
+    run.wait().code(0);
+    assert!(store.file("ran").exists());
 }
 
 #[test]
