@@ -17,10 +17,9 @@ pub(super) enum KeyCondition {
     Firing(Problem),
     /// The key only looks troubled, because the store has lost a success. A warning.
     Restored(Problem),
-    /// The job is overdue because of maintenance. Information.
+    /// The job is overdue because of maintenance. That is critical only if its last run has failed
+    /// or was interrupted.
     Paused(Problem),
-    /// The same, but the last run has failed or was interrupted. Critical.
-    FailedAndPaused(Problem),
     /// The job is not well, but may yet be without anybody's help. No incident begins or ends.
     Undecided,
     /// The last run has succeeded, and the next one is in progress.
@@ -68,7 +67,7 @@ impl KeyCondition {
                 return Self::Paused(problem);
             };
             problem.severity = AlertSeverity::Critical;
-            return Self::FailedAndPaused(problem);
+            return Self::Paused(problem);
         }
         let mut restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
@@ -85,10 +84,7 @@ impl KeyCondition {
 
     pub(super) fn severity(&self) -> Option<AlertSeverity> {
         match self {
-            Self::Firing(it)
-            | Self::Restored(it)
-            | Self::Paused(it)
-            | Self::FailedAndPaused(it) => Some(it.severity),
+            Self::Firing(it) | Self::Restored(it) | Self::Paused(it) => Some(it.severity),
             Self::Undecided | Self::Running | Self::Well => None,
         }
     }

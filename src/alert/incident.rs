@@ -27,71 +27,114 @@ pub(super) struct Incident<'a> {
 }
 
 impl Incident<'_> {
-    /// Compares what was last sent with what is true now. The first arm that matches decides.
-    pub(super) fn advance(&mut self, mut condition: KeyCondition, has_new_gap: bool) {
-        use KeyCondition::{FailedAndPaused, Firing, Paused, Restored, Running, Undecided, Well};
-        let (sent, facts, now) = (Sent::of(&self.entry), self.facts, self.now);
-        if let Firing(new) = &mut condition {
-            // Not after a restore: the ledger may then have an incident that has long ended.
-            legacy::keep_critical(sent, new);
+    /// Compares what was last sent with what is true now.
+    pub(super) fn advance(&mut self, condition: KeyCondition, has_new_gap: bool) {
+        match condition {
+            KeyCondition::Undecided => {}
+            KeyCondition::Firing(problem) => self.follow_trouble(problem),
+            KeyCondition::Restored(problem) => self.follow_restore(problem),
+            KeyCondition::Paused(problem) => self.follow_maintenance(problem),
+            KeyCondition::Running => self.follow_recovery(true, has_new_gap),
+            KeyCondition::Well => self.follow_recovery(false, has_new_gap),
         }
-        if let Firing(new) | Restored(new) = &mut condition {
-            flapping::note_trouble(&mut self.entry, facts, now);
-            if flapping::is_flapping(&self.entry) {
-                new.diagnosis.headline += &format!("; {}", flapping::describe(&self.entry));
+    }
+
+    /// Trouble is sent when it begins, gets worse or changes its kind.
+    fn follow_trouble(&mut self, mut new: Problem) {
+        let sent = Sent::of(&self.entry);
+        // Not after a restore: the ledger may then have an incident that has long ended.
+        legacy::keep_critical(sent, &mut new);
+        self.note_trouble(&mut new);
+        let was_warning = matches!(
+            sent,
+            Sent::Warning(_) | Sent::Restore(_) | Sent::Firing(Some(Trouble::Mismatch))
+        );
+        let is_worse = Some(new.severity) > sent.severity();
+        let has_changed = self.is_other_kind(&new)
+            && (is_worse || !flapping::alternates(&self.entry, new.kind(), self.now));
+        if self.is_beginning() || (was_warning && new.is_critical()) || has_changed {
+            self.notify(new);
+        } else {
+            self.remind_if_due(new);
+        }
+    }
+
+    /// A restore is sent once, whichever diagnoses it causes.
+    fn follow_restore(&mut self, mut new: Problem) {
+        self.note_trouble(&mut new);
+        let is_known = matches!(Sent::of(&self.entry), Sent::Restore(_))
+            || legacy::may_have_sent_restore(&self.entry, &new);
+        if self.is_beginning() || !is_known {
+            self.notify(new);
+        } else {
+            self.remind_if_due(new);
+        }
+    }
+
+    /// Maintenance gets no reminders, and does not count as flapping. But it hides no failure.
+    fn follow_maintenance(&mut self, new: Problem) {
+        let sent = Sent::of(&self.entry);
+        if new.is_critical() {
+            if !sent.is_critical() {
+                self.send(Notification::Trouble, new);
             }
+            return;
         }
-        let entry = &self.entry;
-        let is_unconfirmed = entry.unconfirmed().is_some();
-        let stable_for = flapping::stable_for(entry, now);
-
-        #[rustfmt::skip]
-        match (sent, condition) {
-            (_, Undecided) => {}
-
-            // Trouble begins, or a delivery has failed and the recipient may believe anything.
-            (Sent::Nothing | Sent::Maintenance(_), Firing(new) | Restored(new)) => self.notify(new),
-            (_, Firing(new) | Restored(new)) if is_unconfirmed => self.notify(new),
-
-            // Trouble goes on.
-            (Sent::Warning(_) | Sent::Restore(_) | Sent::Firing(Some(Trouble::Mismatch)), Firing(new))
-                if new.is_critical() => self.notify(new),
-            (_, Firing(new)) if !self.is_other_kind(&new) => self.remind_if_due(new),
-            (_, Firing(new)) if Some(new.severity) > sent.severity() => self.notify(new),
-            (_, Firing(new)) if flapping::alternates(entry, new.kind(), now) => self.remind_if_due(new),
-            (_, Firing(new)) => self.notify(new),
-
-            // A restore is sent once, whichever diagnoses it causes.
-            (Sent::Restore(_), Restored(new)) => self.remind_if_due(new),
-            (_, Restored(new)) if legacy::may_have_sent_restore(entry, &new) => self.remind_if_due(new),
-            (_, Restored(new)) => self.notify(new),
-
-            // Maintenance hides no failure. It gets no reminders, and does not count as flapping.
-            (_, FailedAndPaused(_)) if sent.is_critical() => {}
-            (_, FailedAndPaused(new)) => self.send(Notification::Trouble, new),
-            // Version 0.2.2 would end maintenance at once, even if it is held open.
-            (_, Paused(_)) if legacy::overlooks_open_due_time(facts) => {}
-            (Sent::Nothing, Paused(new)) => self.announce(new),
-            (Sent::Maintenance(Some(Trouble::Blocked)), Paused(new))
-                if new.kind() != Trouble::Blocked && self.is_next_run_far_off() => self.announce(new),
-            (Sent::Maintenance(_), Paused(_)) => {}
-            (_, Paused(new)) if new.kind() == Trouble::Blocked && self.is_other_kind(&new) => self.announce(new),
-            (_, Paused(_)) => {}
-
-            // Trouble is over, or may be.
-            (_, Running | Well) if legacy::would_contradict_recovery(sent, facts) => {}
-            (_, Running) if !self.has_succeeded_since() => {}
-            // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
-            (_, Well) if sent.kind().is_some_and(|kind| kind != Trouble::Mismatch)
-                && facts.is_due() && !self.has_succeeded_since() && !self.is_closed() => {}
-            (Sent::Nothing, Running | Well) => self.send_unconfirmed_incident(),
-            // A run in progress has no result yet. But if `alert` and the job always start together,
-            // no round sees anything else, and the incident needs an end. A new gap proves a success.
-            (_, Running) if !has_new_gap && stable_for < STABLE_MIN => self.keep_open(),
-            (Sent::Maintenance(_), Running | Well) => self.recover(),
-            (_, Running | Well) if flapping::is_stable(entry, now) || self.is_closed() => self.recover(),
-            (_, Running | Well) => self.keep_open(),
+        let is_blocked = new.kind() == Trouble::Blocked;
+        let is_news = match sent {
+            Sent::Nothing => true,
+            Sent::Maintenance(kind) => {
+                kind == Some(Trouble::Blocked) && !is_blocked && self.is_next_run_far_off()
+            }
+            Sent::Restore(_) | Sent::Warning(_) | Sent::Firing(_) => {
+                is_blocked && self.is_other_kind(&new)
+            }
         };
+        // Version 0.2.2 would end maintenance at once, even if it is held open.
+        if is_news && !legacy::overlooks_open_due_time(self.facts) {
+            self.announce(new);
+        }
+    }
+
+    /// The key has no trouble now, so its incident may be over.
+    fn follow_recovery(&mut self, is_running: bool, has_new_gap: bool) {
+        let sent = Sent::of(&self.entry);
+        // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
+        let is_merely_due = sent.kind().is_some_and(|kind| kind != Trouble::Mismatch)
+            && self.facts.is_due()
+            && !self.is_closed();
+        let awaits_success = (is_running || is_merely_due) && !self.has_succeeded_since();
+        if awaits_success || legacy::would_contradict_recovery(sent, self.facts) {
+            return;
+        }
+        if sent == Sent::Nothing {
+            return self.send_unconfirmed_incident();
+        }
+        // A run in progress has no result yet. But if `alert` and the job always start together,
+        // no round sees anything else, and the incident needs an end. A new gap proves a success.
+        let awaits_result =
+            is_running && !has_new_gap && flapping::stable_for(&self.entry, self.now) < STABLE_MIN;
+        let is_over = matches!(sent, Sent::Maintenance(_))
+            || flapping::is_stable(&self.entry, self.now)
+            || self.is_closed();
+        if is_over && !awaits_result {
+            self.recover();
+        } else {
+            self.keep_open();
+        }
+    }
+
+    /// Returns whether the recipient knows of no trouble. After a failed delivery, it may believe anything.
+    fn is_beginning(&self) -> bool {
+        matches!(Sent::of(&self.entry), Sent::Nothing | Sent::Maintenance(_))
+            || self.entry.unconfirmed().is_some()
+    }
+
+    fn note_trouble(&mut self, problem: &mut Problem) {
+        flapping::note_trouble(&mut self.entry, self.facts, self.now);
+        if flapping::is_flapping(&self.entry) {
+            problem.diagnosis.headline += &format!("; {}", flapping::describe(&self.entry));
+        }
     }
 
     /// LATE never counts as another kind, because a job in trouble is late during each retry.

@@ -10,7 +10,7 @@
 //! | the store cannot be used or is back, or the settings are broken | `round.rs`: [`Round::plan`] |
 //! | a delivery or a write fails | `delivery.rs` |
 //! | anything happens to a key | `update.rs`, which runs the stages below in order |
-//! | a job fails, hangs, is overdue, is blocked or recovers | `condition.rs` says what is true now, `sent.rs` what was last sent, and the `match` in `incident.rs` what follows |
+//! | a job fails, hangs, is overdue, is blocked or recovers | `condition.rs` says what is true now, `sent.rs` what was last sent, and `incident.rs` what follows |
 //! | a block, an outage or a restore is the cause | `inhibit/`, which `condition.rs` asks |
 //! | the trouble comes and goes | `flapping.rs` |
 //! | a job succeeds again after due times without a success | `missed.rs` |
@@ -25,7 +25,7 @@
 //! # Adding a rule
 //!
 //! - Whether a diagnosis counts now, or with which severity: `KeyCondition::of`. `metrics` follows.
-//! - When an incident is notified, repeated or ended: an arm in `Incident::advance`. How often it is
+//! - When an incident is notified, repeated or ended: one of the four `follow_` methods of `Incident`. How often it is
 //!   repeated: `Incident::remind_if_due`.
 //! - A notification outside incidents: a variant of [`Notification`], a stage in `update.rs` such as
 //!   `restarts.rs`, and its words in `views/alert/item.rs`. The stage has to record what was sent,
