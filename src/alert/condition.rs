@@ -12,6 +12,9 @@ use crate::schedule::is_usual;
 
 const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 
+/// How long the next host may take to begin a job that one could not start.
+const TAKEOVER: Duration = Duration::from_secs(60);
+
 pub(super) enum KeyCondition {
     /// The key has trouble that is worth an alert.
     Firing(Problem),
@@ -48,8 +51,8 @@ impl KeyCondition {
             .is_some_and(|state| state.job.may_recover_within_grace());
         // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
         let may_run_again = facts.host_of_only_run().is_none();
-        if kind == Trouble::Failing && may_run_again && (may_recover || is_being_handed_over(facts))
-        {
+        let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
+        if kind == Trouble::Failing && may_run_again && (may_recover || may_be_taken_over) {
             return Self::Undecided;
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
@@ -126,6 +129,20 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
         && !facts.waiters.is_empty()
         && facts.obstacle().is_none()
         && !facts.is_overdue()
+}
+
+/// Returns whether a host has just lacked the job's program. The other hosts are not in the key's queue
+/// while they let a preferred one go first.
+fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
+    facts.schedule.is_some_and(|state| {
+        let job = &state.job;
+        let failure = job
+            .records
+            .last_failure()
+            .filter(|it| it.was_not_executed());
+        // If `alert` always starts together with the job, every failure that it sees is new.
+        failure.is_some_and(|it| job.now.since(it.at) < TAKEOVER) && !job.is_overdue()
+    })
 }
 
 /// A job without a schedule may never end. Once it has run for hours, and for much longer than the

@@ -193,7 +193,9 @@ impl Incident<'_> {
         self.notifications.push(Notification::Trouble(problem));
     }
 
-    fn send(&mut self, notification: fn(Problem) -> Notification, problem: Problem) {
+    fn send(&mut self, notification: fn(Problem) -> Notification, mut problem: Problem) {
+        problem.command = self.facts.command(problem.kind());
+        problem.next_due = self.facts.schedule.map(|it| it.job.coming_due_time());
         self.record(&problem);
         self.notifications.push(notification(problem));
     }

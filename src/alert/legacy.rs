@@ -6,7 +6,7 @@
 
 use super::notification::Problem;
 use super::sent::Sent;
-use crate::health::{AlertSeverity, Facts, Trouble};
+use crate::health::{AlertSeverity, Facts, Symptom, Trouble};
 use crate::records::LedgerEntry;
 
 /// Version 0.2.1 calls every run STUCK that takes much longer than usual, and would contradict a
@@ -19,6 +19,8 @@ pub(super) fn is_called_stuck(facts: Facts<'_>) -> bool {
 pub(super) fn shared_kind(kind: Trouble, facts: Facts<'_>) -> Trouble {
     if is_called_stuck(facts) {
         Trouble::Stuck
+    } else if kind.policy().symptom == Symptom::NoRun && facts.has_stopped_with_mismatch() {
+        Trouble::Mismatch
     } else {
         kind
     }

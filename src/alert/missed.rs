@@ -112,7 +112,7 @@ impl NewGap {
         if let Some(restated) = restore.and_then(|it| it.diagnosis_of_gap(self.missed, facts)) {
             return restated;
         }
-        if let Some(outage) = outage.filter(|it| it.has_caused_gap(facts.key, self.missed)) {
+        if let Some(outage) = outage.filter(|it| it.has_caused_gap(facts, self.missed)) {
             diagnosis.headline += &format!("; {}", outage.describe(facts.now));
         }
         diagnosis

@@ -14,6 +14,7 @@
 //! | a block, an outage or a restore is the cause | `inhibit/`, which `condition.rs` asks |
 //! | the trouble comes and goes | `flapping.rs` |
 //! | a job succeeds again after due times without a success | `missed.rs` |
+//! | a long run or another command covers a due time | `unserved.rs` |
 //! | a job with limited tries is started a second time | `restarts.rs` |
 //! | a restore has removed an open incident from the ledger | `forgotten.rs` |
 //! | the store was restored at another address | `lineage.rs` |
@@ -49,6 +50,7 @@ mod round;
 mod sent;
 #[cfg(test)]
 mod tests;
+mod unserved;
 mod update;
 
 pub(crate) use delivery::Effects;

@@ -75,6 +75,9 @@ pub(crate) struct Problem {
     pub severity: AlertSeverity,
     /// The last lines of the job, if they show the cause.
     pub output: Option<String>,
+    /// The job's masked command, and when it is next due. Whoever is woken needs both to decide what to do.
+    pub command: Option<String>,
+    pub next_due: Option<StoreTime>,
     /// When the store was found to have lost a success, if that is all the trouble.
     pub(super) restore_noticed: Option<StoreTime>,
 }
@@ -89,6 +92,8 @@ impl Problem {
             },
             diagnosis,
             output: None,
+            command: None,
+            next_due: None,
             restore_noticed: None,
         }
     }

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use super::memory::HostMemory;
 use super::notification::{KeyUpdate, Maintenance, StoreDown};
+use super::unserved;
 use super::update::updates_for;
 use crate::config::ConfigError;
 use crate::health::Overview;
-use crate::lock::Key;
 use crate::lock::rules::Rows;
+use crate::lock::{Key, Query};
 use crate::records::Ledger;
 use crate::schedule::ScheduleState;
 use crate::store::StoreError;
@@ -55,6 +56,20 @@ impl StoredLedger {
             outdated,
             now,
         }
+    }
+
+    /// Returns the keys whose history has to be read in full since their last scheduled success.
+    pub(crate) fn histories_to_read(&self, overview: &Overview) -> Vec<(Key, Query)> {
+        let mut entries = self.ledger.entries();
+        let with_query = |state: &ScheduleState| {
+            let key = state.job.key();
+            let entry = entries.remove(key).unwrap_or_default();
+            Some((
+                key.clone(),
+                unserved::runs_to_read(overview.facts(key), &entry)?,
+            ))
+        };
+        overview.schedules.iter().filter_map(with_query).collect()
     }
 }
 

@@ -8,7 +8,7 @@ use super::incident::Incident;
 use super::memory::{Causes, HostMemory};
 use super::missed::NewGap;
 use super::notification::{KeyUpdate, Notification};
-use super::{legacy, restarts};
+use super::{legacy, restarts, unserved};
 use crate::health::{AlertSeverity, Overview, mismatch};
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
@@ -39,6 +39,7 @@ pub(super) fn updates_for(
         let before = memory.incidents.recall(facts, before);
         let mut update =
             follow_incident(overview, key, &before, memory.causes(facts, &before), now);
+        unserved::add_to(&mut update, facts);
         restarts::add_to(&mut update, facts, recipient);
         if let Some(suspicion) = facts.schedule.and_then(|state| state.advice().suspicion())
             && suspicion.is_unsent_to(recipient)

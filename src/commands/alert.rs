@@ -193,6 +193,12 @@ impl Host {
         if let Some(keys) = round.runs_to_read(&overview)? {
             read_runs(&mut self.session, &keys, &mut overview)?;
         }
+        for (key, query) in stored.histories_to_read(&overview) {
+            if let Some(past) = overview.pasts.get_mut(&key) {
+                past.since_scheduled_success =
+                    self.session.optional(|store| store.history(&query))?;
+            }
+        }
         let mut in_use = Vec::new();
         if overview.end_of_general_block().is_some() {
             in_use.extend(keys_in_use(&mut self.session)?);

@@ -194,6 +194,7 @@ impl Refused {
             };
             return Self { kind, exit, ..busy };
         }
+        let is_outage = matches!(&refusal, Refusal::Failed(error) if error.is_outage());
         let mut refused = match refusal {
             // A scheduled start has waited for the store, whatever its timeout.
             Refusal::Failed(error) => error.into(),
@@ -205,16 +206,19 @@ impl Refused {
             refused.advice = String::new();
             return refused;
         }
+        let status = on_key("status", key);
         refused.advice = match refused.kind {
             RefusalKind::Busy => match diagnosis(session, key) {
                 Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
-                None => format!("; see '{}'", on_key("status", key)),
+                None => format!("; see '{status}'"),
             },
-            _ => match rerun_line(key, due, start.details, start.command) {
+            // The fault may be this host's alone.
+            _ => match rerun_line(key, due, start.details, start.command).filter(|_| is_outage) {
                 Some(line) => format!(
-                    "; export any variables that the job needs, and run this once that is fixed: {line}"
+                    "; if '{status}' shows that no other host has run it, export any variables that \
+                     the job needs, and run this once that is fixed: {line}"
                 ),
-                None => "; once that is fixed, run its crontab line by hand".to_owned(),
+                None => format!("; '{status}' on another host shows whether it has run"),
             },
         };
         refused

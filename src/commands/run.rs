@@ -3,8 +3,8 @@
 mod delivery;
 mod epilogue;
 mod full_history;
+mod mail;
 mod outage;
-mod outage_mail;
 mod runner;
 mod setup;
 #[cfg(test)]
@@ -17,8 +17,8 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use nix::sys::signal::SigSet;
 
+use self::mail::RunMail;
 use self::outage::OutageAlarm;
-use self::outage_mail::OutageMail;
 use self::runner::{Runner, job_variables};
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
@@ -96,14 +96,9 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     // Run, or explain why not.
     let mail = console
         .mailed
-        .then(|| OutageMail::of(&claim.key, &**store, &setup.claimant.host));
+        .then(|| RunMail::of(&claim.key, &**store, &setup.claimant.host));
     match obtained.answer {
-        Ok(granted) => {
-            let exit = Runner::new(&spec, setup, granted, waited, &**store).run_job();
-            // Not before, because a disk that hangs must not hold up the renewals.
-            mail.inspect(OutageMail::reset);
-            exit
-        }
+        Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(mail),
         Err(refusal) => {
             setup.guard.dismiss();
             let due = setup.due.as_ref();

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::deadlock::Deadlock;
 use super::past::{Past, Success};
+use super::trouble::Trouble;
 use crate::lock::{Claimant, Holder, Key, Kind, State, TimeLimit, Waiter};
+use crate::masking::shown_command;
 use crate::output::Suggester;
 use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
@@ -118,6 +120,35 @@ impl<'a> Facts<'a> {
         self.schedule
             .and_then(|state| state.advice().mismatch())
             .is_some()
+    }
+
+    /// Returns whether a job with such a mismatch is idle, and has let two due times and their grace pass.
+    /// The mismatch alone may explain the loss of one.
+    pub(crate) fn has_stopped_with_mismatch(&self) -> bool {
+        let has_stopped = |state: &ScheduleState| {
+            state.job.failed_at().is_none() && self.has_missed_its_chance_after(state.job.due_at())
+        };
+        self.is_overdue() && self.schedule.is_some_and(has_stopped) && self.has_confirmed_mismatch()
+    }
+
+    /// Returns the masked command that a kind of trouble is about. Other commands may share a job's key.
+    pub(crate) fn command(&self, kind: Trouble) -> Option<String> {
+        let job = self.schedule.map(|state| &state.job);
+        let lease = self.oldest_row(|row| row.kind == Kind::Run && row.state != State::Done);
+        let holder = lease.map(|row| &row.claimant);
+        let who = match kind {
+            Trouble::Stuck | Trouble::HostDied => holder.or(self.last_runner()),
+            Trouble::Failing if self.recorded_failure().is_some() => self.last_runner(),
+            _ => self
+                .last_runner()
+                .filter(|who| job.is_none_or(|job| !job.is_other_command(who))),
+        };
+        // The schedule has only the beginning of a command, but every store has a schedule.
+        let command = match who {
+            Some(who) => who.command.clone(),
+            None => job?.records.last_run()?.job.command,
+        };
+        (!command.is_empty()).then(|| shown_command(&command))
     }
 
     /// Returns a host that has lately run the job with a dblock that would refuse `--grace`.

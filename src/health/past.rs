@@ -54,6 +54,9 @@ pub(crate) struct Past {
     /// A host whose last run was by a dblock that would refuse `--grace`.
     pub old_host: Option<String>,
     pub earlier_view: EarlierView,
+    /// The entries since the last success with `--every`, oldest first. Only `dblock alert` reads them, and
+    /// only if another command may hide a lost due time.
+    pub since_scheduled_success: Vec<Entry>,
 }
 
 /// Where versions before 0.2.3 read the same history differently. An alert must not report the end
@@ -89,6 +92,7 @@ impl Past {
         refused_at: None,
         has_slots: false,
         old_host: None,
+        since_scheduled_success: Vec::new(),
         earlier_view: EarlierView {
             usual: None,
             has_failed: false,
@@ -177,6 +181,7 @@ impl Past {
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
             old_host: old_host(entries),
+            since_scheduled_success: Vec::new(),
             earlier_view: EarlierView {
                 usual: median_length(successes.iter()),
                 has_failed: entries

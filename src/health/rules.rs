@@ -12,7 +12,7 @@ use super::suggestions::{self, Rerun};
 use super::trouble::Trouble;
 use crate::lock::{Ending, Entry, Holder, Kind, State};
 use crate::output::sentences::{at_host, missed_times, note, obstacle};
-use crate::output::text::rough;
+use crate::output::text::{plain, rough};
 use crate::records::journal::Missed;
 use crate::schedule::{Mismatch, ScheduleState, is_usual};
 use crate::system::moment::StoreTime;
@@ -32,6 +32,7 @@ const RULES: &[fn(Facts<'_>) -> Option<Diagnosis>] = &[
     stuck,
     blocked,
     expired,
+    stopped_with_mismatch,
     confirmed_mismatch,
     not_tried,
     failing,
@@ -129,8 +130,21 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(rerun.diagnosis(facts, Trouble::HostDied, &headline))
 }
 
-/// A mismatch is current or has recurred. A failed run takes priority over it. Being overdue does not: hosts
-/// of 0.2.3 would take that diagnosis back, and the two would take turns.
+/// A mismatch is only a warning, so it must not hide that the job no longer runs. It may be the cause.
+fn stopped_with_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
+    if !facts.has_stopped_with_mismatch() {
+        return None;
+    }
+    let mismatch = confirmed_mismatch(facts)?;
+    let mut diagnosis = not_tried(facts).or_else(|| late(facts))?;
+    diagnosis.headline = format!(
+        "it has stopped: {}; it also has a MISMATCH: {}",
+        diagnosis.headline, mismatch.headline
+    );
+    Some(diagnosis.and(FollowUp::new("also", "also", mismatch.step)))
+}
+
+/// A mismatch is current or has recurred. A failed run takes priority over it.
 fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     if schedule.job.failed_at().is_some() {
@@ -214,10 +228,20 @@ fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a st
 
 /// The last run has failed. The history has the details, but not every host writes one.
 fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
-    match (facts.recorded_failure(), &facts.past.last) {
+    let mut diagnosis = match (facts.recorded_failure(), &facts.past.last) {
         (Some(failed_at), Some(run)) => failing_by_history(facts, run, failed_at),
         _ => failing_by_schedule(facts),
+    }?;
+    let job = facts.schedule.map(|state| &state.job);
+    if let Some(host) = job.and_then(|job| job.preferred_host_that_failed()) {
+        diagnosis.headline += &format!(
+            "; {} is preferred, so it gets the next run too",
+            plain(host)
+        );
+        let task = NextStep::Sentence("see \"One host is broken\" in docs/tasks.md".to_owned());
+        diagnosis = diagnosis.and(FollowUp::new("or", "if it fails only there", task));
     }
+    Some(diagnosis)
 }
 
 fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Option<Diagnosis> {

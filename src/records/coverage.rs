@@ -91,6 +91,10 @@ pub(crate) struct Overrun {
     pub ended: StoreTime,
     /// The last of these due times, as long as it may still get a run of its own.
     pub open: Option<HostTime>,
+    /// The first due time that the last such run has outlasted, if its line does not expect that.
+    /// Version 0.2.4 drops it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub skipped: Option<HostTime>,
 }
 
 /// The longest recent success. The schedule's note has only the last one.

@@ -7,12 +7,15 @@ use super::journal::{
     CommandDifference, Declaration, DueRecord, GAPS_MAX, Journal, Missed, WrongClock, keep_last,
 };
 use super::note::ScheduleNote;
-use super::repeats::Repeats;
+use super::repeats::{OverdueEdit, Repeats};
 use super::resolution::Resolution;
 use super::schedule_row::{RESOLVED, ScheduleRow};
 use crate::lock::rules::Rows;
 use crate::lock::{Now, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
+
+/// Stands for the crontab of a job that a start has made known.
+const NO_CRONTAB: u32 = 0;
 
 /// What is stored about the due times and the runs of a job. `runs.rs` has the part about runs.
 #[derive(Clone, Debug, Hash)]
@@ -139,6 +142,11 @@ impl JobRecords {
         }
     }
 
+    /// Returns the due time of the last success with `--every`.
+    pub(crate) fn last_scheduled_success(&self) -> Option<HostTime> {
+        self.journal.last_due
+    }
+
     /// Returns the `--grace` of the last run or declaration.
     pub(crate) fn grace(&self) -> Option<Duration> {
         self.journal.grace.map(Duration::from_millis)
@@ -153,6 +161,15 @@ impl JobRecords {
         self.repeats.wait = wait.map(to_millis);
     }
 
+    /// Returns the first name in the `--prefer` of the scheduler's last run.
+    pub(crate) fn preferred_host(&self) -> Option<&str> {
+        self.repeats.preferred.as_deref()
+    }
+
+    pub(crate) fn set_preferred_host(&mut self, name: Option<String>) {
+        self.repeats.preferred = name;
+    }
+
     /// Returns the offset from UTC of the next due time, in seconds, if the zone has no name.
     pub(crate) fn zone_offset(&self) -> Option<i32> {
         self.journal.offset
@@ -164,12 +181,33 @@ impl JobRecords {
 
     /// Returns the checksum of the crontab that has declared the job last.
     pub(crate) fn declaring_crontab(&self) -> Option<u32> {
-        Some(self.journal.declared?.crontab)
+        Some(self.journal.declared?.crontab).filter(|crontab| *crontab != NO_CRONTAB)
     }
 
     /// Returns when the job's times became known, if that was through a declaration.
     pub(crate) fn declared_since(&self) -> Option<StoreTime> {
-        self.journal.declared?.since
+        let since = self.journal.declared?.since;
+        since.max(self.repeats.edit.map(|edit| edit.at))
+    }
+
+    /// Expects a new job only after `now`. Every version understands that from a declaration.
+    pub(crate) fn expect_after(&mut self, now: StoreTime) {
+        self.journal.declared = Some(Declaration {
+            crontab: NO_CRONTAB,
+            since: Some(now),
+            ..Declaration::default()
+        });
+    }
+
+    /// Returns the edit at which the job was overdue, unless it has succeeded or been resolved since.
+    pub(crate) fn overdue_edit(&self) -> Option<OverdueEdit> {
+        let succeeded_at = self.last_success.as_ref().map(|(_, at)| *at);
+        let settled_at = succeeded_at.max(self.resolution.as_ref().map(|it| it.at));
+        self.repeats.edit.filter(|edit| settled_at < Some(edit.at))
+    }
+
+    pub(crate) fn note_overdue_edit(&mut self, at: StoreTime, missed: Missed) {
+        self.repeats.edit = Some(OverdueEdit { at, missed });
     }
 
     /// Returns whether it is known that this host, and no other, has declared the job.
@@ -192,10 +230,10 @@ impl JobRecords {
         zones: Option<u32>,
         since: Option<StoreTime>,
     ) {
-        let is_only_host = self.journal.declared.is_none() || self.is_declared_only_by(host);
+        let is_only_host = self.declaring_crontab().is_none() || self.is_declared_only_by(host);
         self.journal.declared = Some(Declaration {
             crontab,
-            since: since.or(self.declared_since()),
+            since: since.or(self.journal.declared.and_then(|it| it.since)),
             host: is_only_host.then(|| crc32fast::hash(host.as_bytes())),
             zones,
             edited: self.edited_at(),

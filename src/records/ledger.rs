@@ -14,8 +14,8 @@ use crate::system::moment::StoreTime;
 /// The most characters that a page needs beside its entries.
 const PAGE_OVERHEAD: usize = 110;
 
-/// The characters that an entry may use beside its key: at most 110 without its details.
-const ENTRY_OVERHEAD: usize = 260;
+/// The characters that an entry may use beside its key: at most 135 without its details.
+const ENTRY_OVERHEAD: usize = 285;
 
 /// The stable time that marks an incident as [held open](LedgerEntry::hold_open). A job that flaps never
 /// needs more than 12 hours.
@@ -30,6 +30,9 @@ pub(crate) struct LedgerEntry {
     at: StoreTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     missed: Option<(StoreTime, u64)>,
+    /// Version 0.2.4 drops it from each page that it writes, after which the warning comes once more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unserved: Option<StoreTime>,
     #[serde(rename = "story", skip_serializing_if = "is_default")]
     details: Details,
 }
@@ -100,6 +103,11 @@ impl LedgerEntry {
         self.missed
     }
 
+    /// Returns the last due time that was sent as missed, although it counts as done.
+    pub(crate) fn last_unserved(&self) -> Option<StoreTime> {
+        self.unserved
+    }
+
     /// Returns the kind in a beginning or an end whose delivery was begun, and not confirmed.
     pub(crate) fn unconfirmed(&self) -> Option<&str> {
         self.details.unconfirmed.as_deref()
@@ -135,6 +143,7 @@ impl LedgerEntry {
     /// Compares the parts that change only with a message.
     pub(crate) fn has_sent_the_same_as(&self, other: &Self) -> bool {
         (&self.trouble, self.at, self.missed) == (&other.trouble, other.at, other.missed)
+            && self.unserved == other.unserved
     }
 }
 
@@ -212,6 +221,10 @@ impl LedgerEntry {
         self.missed = misses;
     }
 
+    pub(crate) fn set_last_unserved(&mut self, due: Option<StoreTime>) {
+        self.unserved = due;
+    }
+
     pub(crate) fn set_unconfirmed(&mut self, kind: Option<String>) {
         self.details.unconfirmed = kind;
     }
@@ -220,10 +233,13 @@ impl LedgerEntry {
         self.details = Details::default();
     }
 
-    /// Returns the default, which is not stored, in place of an entry that says nothing.
+    /// Drops the time of an incident that is forgotten. An entry with nothing else is not stored.
     pub(crate) fn tidied(self) -> Self {
         if self.trouble.is_none() && self.missed.is_none() && is_default(&self.details) {
-            Self::default()
+            Self {
+                unserved: self.unserved,
+                ..Self::default()
+            }
         } else {
             self
         }
@@ -423,6 +439,7 @@ mod tests {
             trouble: Some("HOST DIED".to_owned()),
             at: StoreTime::from_unix_millis(i64::MIN),
             missed: Some((StoreTime::from_unix_millis(i64::MIN), u64::MAX)),
+            unserved: Some(day(20_000)),
             details: Details {
                 kinds_sent: vec!["HOST DIED".to_owned(), "MISSED".to_owned()],
                 has_repeated_a_kind: true,

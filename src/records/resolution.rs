@@ -37,6 +37,14 @@ impl Resolution {
             .then(|| codec::read_beside_schedule(rows, RESOLUTION_SLOT))
     }
 
+    /// Lets the times in the schedule's row count again, after they were replaced.
+    pub(crate) fn forget_interval(schedule: &ScheduleRow, rows: &mut Rows, now: Now) {
+        if let Some(mut resolution) = Self::read(schedule, rows) {
+            resolution.interval = None;
+            resolution.write(rows, now);
+        }
+    }
+
     /// Writes the record, with as much of its texts as fits.
     pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
         // Each turn of the loop encodes the whole record.

@@ -81,6 +81,12 @@ pub(crate) struct Failure<'a> {
     pub exit: Option<u8>,
 }
 
+impl Failure<'_> {
+    pub(crate) fn was_not_executed(&self) -> bool {
+        NOT_EXECUTED.contains(&self.exit)
+    }
+}
+
 impl JobRecords {
     /// Returns the last run that has begun. Versions before 0.2.1 record no beginning.
     pub(crate) fn last_run(&self) -> Option<Run> {
@@ -158,6 +164,12 @@ impl JobRecords {
     /// Returns the last runs with `--at-most-once`, the oldest first.
     pub(crate) fn only_runs(&self) -> &[BegunRun] {
         &self.repeats.begun
+    }
+
+    /// Returns whether a fast clock has begun such a run for a due time, longer ago than those.
+    pub(crate) fn was_begun_ahead_of_time(&self, due: HostTime) -> bool {
+        let ahead = self.repeats.ahead;
+        ahead.is_some_and(|(first, last)| (first..=last).contains(&due))
     }
 
     /// Records a run with `--at-most-once` before its job begins.

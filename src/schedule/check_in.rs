@@ -1,11 +1,14 @@
 //! What a start of a scheduled job records: the decision first, and then what the advice makes of it.
 //! Most starts of a fleet show nothing new, and so write nothing.
 
+use std::time::Duration;
+
 use super::advice::Observer;
 use super::decision::decide::{CheckIn, Decision, Stage, decide};
 use super::decision::due::Due;
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
+use super::decision::progress::is_held_back;
 use super::decision::skip_reason::SkipReason;
 use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
@@ -39,6 +42,9 @@ impl CheckIn {
         if is_unknown_job && !has_had_its_run && is_arriving_or_running {
             row.clone().write(rows);
             state.job.records.follow_line_of(&answer.due);
+            if is_turned_away_between_due_times(&answer) {
+                state.job.records.expect_after(now.store_time());
+            }
         } else if is_done && state.job.has_to_adopt_named_zone(&answer.due) {
             row.set_times(answer.due.period(), answer.due.cron_expression());
             row.clone().write(rows);
@@ -52,6 +58,15 @@ impl CheckIn {
         state.answer = Some(Box::new(answer));
         state
     }
+}
+
+/// Such a first start shows no lost run: the job did not exist at its due time.
+fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
+    let due = &answer.due;
+    let is_trial = due.trigger.is_manual() && !due.is_interval();
+    let is_late = !due.is_near_due_time() && !due.is_on_time();
+    (due.is_too_late(Duration::ZERO) && (is_trial || is_late))
+        || (is_trial && is_late && is_held_back(&answer.holders))
 }
 
 impl ScheduleState {
@@ -134,6 +149,8 @@ impl ScheduledJob {
         if !is_manual {
             self.records.set_limits_starts(limits_starts);
             self.records.set_latest_start(due.policy.latest_start);
+            self.records
+                .set_preferred_host(due.policy.preferred_host.clone());
         }
         if due.policy.at_most_once {
             self.records.add_only_run(BegunRun {
@@ -175,6 +192,43 @@ mod tests {
         assert_eq!(decision.skip_reason, None);
         assert_eq!(decision.mismatch(), None);
         assert!(key.state(60).job.records.is_new());
+    }
+
+    #[test]
+    fn a_refused_trial_makes_a_job_due_only_from_then_on() {
+        for is_busy in [false, true] {
+            let (mut key, mut trial) = (TestKey::default(), hourly(90));
+            trial.trigger = Trigger::Terminal;
+            if is_busy {
+                key.hold(90);
+            } else {
+                trial.policy.latest_start = Some(Duration::from_secs(600));
+            }
+            key.arrive(&trial);
+            assert!(!key.state(135).job.is_overdue());
+            assert!(key.state(136).job.is_overdue());
+            key.run(&hourly(120), 0);
+            assert_eq!(key.state(121).missed(), None);
+        }
+    }
+
+    #[test]
+    fn what_a_fast_clock_has_started_under_at_most_once_is_not_started_again() {
+        let mut key = TestKey::default();
+        let mut runs = |host, due_hour: u32, hour: u32| {
+            let mut due = crate::schedule::fixtures::start(host, "report", due_hour * 60);
+            (due.policy.at_most_once, due.identity.id) = (true, hour.into());
+            let answer = key.check_in(&due, Stage::Arriving, hour * 60);
+            if answer.skip_reason.is_none() {
+                key.check_in(&answer.due, Stage::Granted(Token(hour.into())), hour * 60);
+                let lease = crate::schedule::fixtures::lease(hour.into(), 0);
+                key.check_out(&lease, 0, &answer.due, hour * 60);
+            }
+            answer.skip_reason.is_none()
+        };
+        assert!((1..=5).all(|hour| runs("fast", hour + 10, hour)));
+        let hours = Vec::from_iter((6..=17).filter(|hour| runs("web-1", *hour, *hour)));
+        assert_eq!(hours, [6, 7, 8, 9, 10, 16, 17]);
     }
 
     #[test]
@@ -289,7 +343,7 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         key.check_in(&hourly(120), Stage::Granted(Token(2)), 120);
         let mut late = hourly(130);
-        late.policy.latest_start = Some(std::time::Duration::from_secs(60));
+        late.policy.latest_start = Some(Duration::from_secs(60));
         key.check_in(&late, Stage::Granted(Token(3)), 130);
         assert!(key.state(131).job.has_recorded_interruption());
     }

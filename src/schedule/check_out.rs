@@ -6,7 +6,7 @@ use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
-use crate::records::{Course, JobRecords, ScheduleRow};
+use crate::records::{Course, JobRecords, Resolution, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
 /// later run, undoes nothing.
@@ -22,6 +22,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     state.job.finish_run(entry, due);
     if !state.job.was_edited_during(entry) {
         row.set_times(due.period(), due.cron_expression());
+        Resolution::forget_interval(&row, rows, now);
         state.job.records.follow_line_of(due);
     }
     if let Some(gap) = gap {
@@ -201,6 +202,14 @@ mod tests {
         note_run(&mut key.rows, &entry, &hourly(60), now(60));
         assert_eq!(failures(&key), 0);
         assert!(key.state(60).job.failed_at().is_some());
+    }
+
+    #[test]
+    fn a_run_by_hand_that_fails_uses_up_no_try() {
+        let (mut key, mut due) = (TestKey::default(), hourly(60));
+        due.trigger = Trigger::Terminal;
+        key.run(&due, 3);
+        assert_eq!(failures(&key), 0);
     }
 
     #[test]

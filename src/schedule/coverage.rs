@@ -82,7 +82,7 @@ impl ScheduleState {
         let is_back_in_time = |line: &ReplacedLine| {
             line.is_line_of(due) && due.previous.taken_as_store_time() <= line.since
         };
-        let next = self.job.due_at().taken_as_host_time();
+        let next = self.job.due_at_current_times().taken_as_host_time();
         let mut line =
             ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next);
         line.alternates = known.iter().any(is_back_in_time);

@@ -11,7 +11,7 @@ use super::identity;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Key, Now};
-use crate::records::ScheduleRow;
+use crate::records::{Resolution, ScheduleRow};
 use crate::system::moment::StoreTime;
 
 /// A crontab on one host.
@@ -73,6 +73,7 @@ impl DeclaredJob {
 
     /// The zone that the starts have shown is better than a guess, as long as it is one of the crontab's, and
     /// these have not changed. Otherwise the zone counts that is due last, which raises no false alarm.
+    /// The stored zone is among those, because a machine in another zone may declare the hosts' crontab.
     fn zone_that_replaces(
         &self,
         stored: &Calendar,
@@ -85,7 +86,7 @@ impl DeclaredJob {
                 .records
                 .was_declared_in_other_zones(self.zones_checksum());
         let due_last = self.calendars().max_by_key(|it| next(it))?;
-        (!still_holds && next(due_last) != next(stored)).then(|| due_last.clone())
+        (!still_holds && next(due_last) > next(stored)).then(|| due_last.clone())
     }
 }
 
@@ -123,9 +124,11 @@ pub(crate) fn declare(
     if let Some((every, from)) = new_times {
         let due = due_by(every);
         // A job that is overdue stays so.
-        if !(is_known && stored.job.is_overdue()) {
-            since = Some(from);
+        match stored.job.open_gap().filter(|_| is_known) {
+            Some(missed) => records.note_overdue_edit(now.store_time(), missed),
+            None => since = Some(from),
         }
+        Resolution::forget_interval(&row, rows, now);
         row.set_times(due.period(), due.cron_expression());
         row.write(rows);
         records.follow_line_of(&due);
@@ -227,7 +230,7 @@ mod tests {
             declare_on(&mut key, "web-1", IN_CHATHAM, minute);
             assert_eq!(key.state(minute).job.due_at(), at(135));
             declare_on(&mut key, "web-1", HOURLY, minute);
-            assert_eq!(key.state(minute).job.due_at(), at(120));
+            assert_eq!(key.state(minute).job.due_at(), at(135));
         }
     }
 
@@ -309,6 +312,54 @@ mod tests {
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 200);
         assert!(key.state(200).job.is_overdue());
+    }
+
+    #[test]
+    fn a_job_that_is_overdue_stays_so_with_rarer_times() {
+        let mut key = TestKey::with_successes(&[60]);
+        declare_on(&mut key, "web-1", "CRON_TZ=UTC 0 12 * * *", 140);
+        assert!(key.state(140).job.is_overdue());
+        assert_eq!(key.state(140).job.coming_due_time(), at(720));
+    }
+
+    #[test]
+    fn new_times_of_a_failed_job_count_from_the_change() {
+        const OFTEN: &str = "*/5 * * * *";
+        let missed = |is_declared, success| {
+            let mut key = TestKey::with_successes(&[60]);
+            key.run(&hourly(120), 1);
+            if is_declared {
+                declare_on(&mut key, "web-1", &format!("CRON_TZ=UTC {OFTEN}"), 162);
+                assert!(!key.state(166).job.was_due_after(at(121)));
+                assert!(key.state(167).job.was_due_after(at(121)));
+            }
+            key.run(&fixtures::start_of_line("web-1", OFTEN, success), 0);
+            let gap = key.state(success).missed().expect("a gap");
+            (gap.count, gap.first, gap.last)
+        };
+        assert_eq!(missed(true, 165), (1, at(120), at(120)));
+        assert_eq!(missed(true, 175), (3, at(120), at(170)));
+        assert_eq!(missed(false, 165), (1, at(120), at(120)));
+    }
+
+    #[test]
+    fn a_new_interval_counts_after_a_resolution() {
+        let mut key = TestKey::default();
+        key.run(&fixtures::interval(60), 1);
+        crate::schedule::resolve(&mut key.rows, "ann", "done", now(65)).expect("no run");
+        let rare = DeclaredJob {
+            every: Every::Interval(Duration::from_secs(600 * 60)),
+            ..job(HOURLY)
+        };
+        declare_job(&mut key, "web-1", &rare, 70);
+        assert_eq!(key.state(70).job.due_at(), at(670));
+    }
+
+    #[test]
+    fn a_declaration_from_a_zone_that_is_due_sooner_moves_nothing() {
+        let mut key = TestKey::with_successes(&[60]);
+        declare_on(&mut key, "runner", IN_INDIA, 70);
+        assert_eq!(key.state(70).job.due_at(), at(120));
     }
 
     #[test]

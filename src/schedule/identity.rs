@@ -26,6 +26,10 @@ impl JobIdentity {
         }
     }
 
+    pub(super) fn is_command_of(&self, who: &Claimant) -> bool {
+        Self::new(who, &who.command, self.schema.as_deref()).id == self.id
+    }
+
     /// Returns the name of the program, as far as the shortened command shows it.
     pub(super) fn program(&self) -> &str {
         program(&self.command)

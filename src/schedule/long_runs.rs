@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use super::decision::due::{DAY, Due, MINUTE};
+use super::decision::due::{DAY, Due, HOUR, MINUTE, distance};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, to_millis};
 use crate::records::coverage::{LongRun, Overrun};
+use crate::system::moment::StoreTime;
 
 /// A long run is remembered for more than a week, because work often has a weekly rhythm, and for
 /// as many periods as the history is read.
@@ -17,6 +18,24 @@ impl ScheduleState {
     /// Returns the due times that long runs have covered.
     pub(crate) fn overrun(&self) -> Option<Overrun> {
         self.coverage.overrun().filter(|overrun| overrun.count > 0)
+    }
+
+    /// Returns a due time that a long run has cost, although the job's line does not expect that.
+    /// `is_idle` says that no host holds the key or waits for it.
+    pub(crate) fn skipped_due_time(&self, is_idle: bool) -> Option<StoreTime> {
+        let (job, overrun) = (&self.job, self.overrun()?);
+        let due = overrun.skipped?.taken_as_store_time();
+        if overrun.skipped != overrun.open {
+            return Some(due);
+        }
+        let have_hosts_given_up =
+            is_idle && job.now > job.end_of_wait(due) && job.is_past_grace(due, job.now);
+        let is_over = have_hosts_given_up || job.now >= job.next_due(due);
+        let has_begun = job
+            .records
+            .last_run()
+            .is_some_and(|run| distance(run.due.taken_as_store_time(), due) < job.period(due) / 2);
+        (is_over && !has_begun).then_some(due)
     }
 
     /// Returns the length of the longest recent success that the records know of.
@@ -52,13 +71,21 @@ impl ScheduleState {
         let mut overrun = self.coverage.overrun();
         // The last due time that a run has outlasted usually gets the next run.
         if let Some(overrun) = &mut overrun
-            && overrun.open.take() == Some(due.at)
+            && let Some(open) = overrun.open.take()
+            && distance(open, due.at) < due.spacing() / 2
         {
+            overrun.skipped.take_if(|skipped| *skipped == open);
             overrun.count = overrun.count.saturating_sub(1);
         }
         let passed = due.due_times_until(due.started.max(self.job.now.taken_as_host_time()));
-        let began = (self.job.now - entry.held).taken_as_host_time();
-        let during_run = passed.filter(|at| *at > began).take(MISSED_MAX);
+        let now = self.job.now.taken_as_host_time();
+        // Cron goes by the time of day, which may have been stepped. Nothing checks the clock of an interval's host.
+        let began = match entry.waited.filter(|_| !due.is_interval()) {
+            Some(waited) => due.started + waited,
+            None => now - entry.held,
+        };
+        let mut during_run = passed.filter(|at| *at > began).take(MISSED_MAX).peekable();
+        let first = during_run.peek().copied();
         let Some((count, last)) = (1..).zip(during_run).last() else {
             return overrun;
         };
@@ -67,14 +94,22 @@ impl ScheduleState {
             count: before.saturating_add(count),
             ended: self.job.now,
             open: Some(last),
+            skipped: first.filter(|_| !expects_overrun(due, entry, now.since(began))),
         })
     }
+}
+
+/// A frequent job usually has a lock just so that starts are skipped while it runs. Any other job can
+/// declare its length.
+fn expects_overrun(due: &Due, run: &Entry, length: Duration) -> bool {
+    let has_timeout = run.grant.owner.time_limit().is_some_and(|it| it.is_own);
+    due.spacing() < HOUR || has_timeout || due.policy.grace >= Some(length)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::fixtures::{TestKey, hourly, lease};
+    use crate::schedule::fixtures::{TestKey, at, hourly, interval, lease, start_of_line};
 
     #[test]
     fn a_long_success_is_remembered_for_eight_days_however_slowly_the_runs_get_shorter() {
@@ -94,6 +129,40 @@ mod tests {
         }
         assert_eq!(run(8 * 24, 5), Some(45 * MINUTE));
         assert_eq!(run(9 * 24, 5), Some(5 * MINUTE));
+    }
+
+    #[test]
+    fn a_due_time_is_skipped_unless_it_gets_the_next_run() {
+        for start in [hourly, interval] {
+            let mut key = TestKey::default();
+            key.check_out(&lease(1, 70), 0, &start(60), 130);
+            assert_eq!(key.state(130).skipped_due_time(true), None);
+            key.check_out(&lease(2, 5), 0, &start(121), 135);
+            assert_eq!(key.state(179).skipped_due_time(true), None);
+            key.check_out(&lease(3, 95), 0, &start(180), 275);
+            assert_eq!(key.state(275).skipped_due_time(true), Some(at(240)));
+        }
+    }
+
+    #[test]
+    fn a_frequent_job_may_skip_due_times_and_so_may_one_that_declares_its_length() {
+        let mut with_grace = hourly(60);
+        with_grace.policy.grace = Some(2 * HOUR);
+        let mut with_timeout = lease(1, 95);
+        with_timeout.grant.owner =
+            crate::lock::Owner::generate().with_time_limit(crate::lock::TimeLimit {
+                length: 2 * HOUR,
+                is_own: true,
+            });
+        for (run, due) in [
+            (lease(1, 95), start_of_line("web-1", "*/30 * * * *", 60)),
+            (lease(1, 95), with_grace),
+            (with_timeout, hourly(60)),
+        ] {
+            let mut key = TestKey::default();
+            key.check_out(&run, 0, &due, 155);
+            assert_eq!(key.state(300).skipped_due_time(true), None);
+        }
     }
 
     #[test]

@@ -53,24 +53,17 @@ impl ScheduleState {
         }
     }
 
-    /// New times or a new zone move the first due time without a success. Whether maintenance covers
-    /// it was settled by the times `before`, because cron has gone by those.
+    /// A new zone moves the first due time without a success. Whether maintenance covers it was settled
+    /// by the times `before`, because cron has gone by those.
     pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
-        let Some(mut maintenance) = self.coverage.maintenance() else {
-            return;
-        };
         let (old, new) = (before.job.due_at(), self.job.due_at());
-        match (
-            before.is_maintenance(old, old),
-            self.is_maintenance(new, new),
-        ) {
-            (true, false) => maintenance.from = maintenance.from.min(new),
-            (false, true) if before.job.is_overdue() => {
-                maintenance = maintenance.after_failure(new)
-            }
-            _ => {}
+        if let Some(mut maintenance) = self.coverage.maintenance()
+            && before.is_maintenance(old, old)
+            && !self.is_maintenance(new, new)
+        {
+            maintenance.from = maintenance.from.min(new);
+            self.coverage.set_maintenance(Some(maintenance));
         }
-        self.coverage.set_maintenance(Some(maintenance));
     }
 
     fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::decision::calendar::Calendar;
 use super::decision::due::{Due, Every, MINUTE, default_grace};
+use super::decision::job::ScheduledJob;
 use super::state::ScheduleState;
 use crate::lock::{Holder, to_millis};
 use crate::records::journal::{DueRecord, Missed};
@@ -131,37 +132,73 @@ impl ScheduleState {
         if due.admission.skew != 0 {
             return None;
         }
-        // The line may have been edited. The gap begins once both the old and the new one were due.
-        let first = match due.calendar() {
-            Some(calendar) => self
-                .first_due_time_in_own_zone(calendar)
-                .or_else(|| self.started_due_time_before(due))
-                .unwrap_or_else(|| calendar.next(self.job.due_at().just_before())),
-            None => self.job.due_at(),
+        let before_edit = self.job.records.overdue_edit().map(|edit| edit.missed);
+        let gap = match (before_edit, self.missed_at_current_times(due)) {
+            (Some(earlier), Some(later)) => earlier.and(later),
+            (Some(earlier), None) if due.replaces(earlier.last) => earlier.without_last()?,
+            (earlier, later) => earlier.or(later)?,
         };
-        let gap = Missed::between(first, due)?;
         // A repeated call brings the same gap again.
         let is_new = gap.last > self.missed().unwrap_or_default().last;
         is_new.then_some(gap)
     }
 
+    /// The line may have been edited without a declaration, so that nobody knows when. The gap then begins
+    /// once both the old and the new line were due, and has the due times of the rarer one.
+    fn missed_at_current_times(&self, due: &Due) -> Option<Missed> {
+        let open = self.job.due_at_current_times();
+        let first = match due.calendar() {
+            Some(calendar) => self
+                .first_due_time_in_own_zone(calendar)
+                .or_else(|| self.started_due_time_before(due))
+                .unwrap_or_else(|| calendar.next(open.just_before())),
+            None => open,
+        };
+        let gap = Missed::between(first, due)?;
+        let stored_fields = self.job.calendar.as_ref().map(Calendar::fields);
+        if stored_fields.is_some() && stored_fields == due.calendar().map(Calendar::fields) {
+            return Some(gap);
+        }
+        let by_old_line = Missed::until(open, gap.last, &self.job.every());
+        by_old_line.filter(|it| it.count < gap.count).or(Some(gap))
+    }
+
     /// Returns the first due time without a success, if a host has started the job for it, and the start
     /// for `due` is too far from it to take its place. No edit takes such a loss back.
     fn started_due_time_before(&self, due: &Due) -> Option<StoreTime> {
-        let first = self.job.due_at();
+        let first = self.job.due_at_current_times();
         let mut records = self.job.records.due_times().iter();
         let was_started =
             records.any(|it| it.stamp.at.taken_as_store_time() == first && !it.is_settled());
-        (was_started && first + due.spacing() / 2 < due.at.taken_as_store_time()).then_some(first)
+        (was_started && !due.replaces(first)).then_some(first)
     }
 
     /// A job is declared in the zone in which it is due last. Its first success may show that it was
     /// due before that.
     fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
         let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
-        let due = calendar.last(self.job.due_at());
-        (has_same_fields && !self.job.records.was_ever_settled() && due > self.job.since())
+        let due = calendar.last(self.job.due_at_current_times());
+        let edit = self.job.records.overdue_edit();
+        let known_since = edit.map_or(self.job.since(), |edit| edit.at);
+        (has_same_fields && !self.job.records.was_ever_settled() && due > known_since)
             .then_some(due)
+    }
+}
+
+impl ScheduledJob {
+    /// Returns the due times that have had no success so far, if the job is overdue.
+    pub(super) fn open_gap(&self) -> Option<Missed> {
+        self.late()?;
+        let before_edit = self.records.overdue_edit().map(|edit| edit.missed);
+        let lately = Missed::until(self.due_at_current_times(), self.now, &self.every());
+        before_edit.into_iter().chain(lately).reduce(Missed::and)
+    }
+}
+
+impl Due {
+    /// Returns whether this due time is so near to one from before an edit that it takes its place.
+    fn replaces(&self, old: StoreTime) -> bool {
+        self.at.taken_as_store_time() <= old + self.spacing() / 2
     }
 }
 
@@ -177,11 +214,15 @@ impl Missed {
 
     /// Returns the due times from `first` on that lie before `due`, if there are any.
     pub(super) fn between(first: StoreTime, due: &Due) -> Option<Self> {
-        let end = due.earliest().taken_as_store_time();
+        Self::until(first, due.earliest().taken_as_store_time(), &due.every)
+    }
+
+    /// Returns the due times from `first` up to `end`, if there are any.
+    pub(super) fn until(first: StoreTime, end: StoreTime, every: &Every) -> Option<Self> {
         if first > end {
             return None;
         }
-        let (count, last) = match &due.every {
+        let (count, last) = match every {
             Every::Interval(length) => {
                 let (span, length) = (to_millis(end.since(first)), to_millis(*length).max(1));
                 (
@@ -200,6 +241,17 @@ impl Missed {
             count,
             last,
             ..Self::once(first)
+        })
+    }
+
+    /// Takes the due times to be evenly spaced, because their calendar is no longer known.
+    fn without_last(self) -> Option<Self> {
+        let count = self.count.checked_sub(1)?;
+        let period = to_millis(self.last.since(self.first)).checked_div(count)?;
+        Some(Self {
+            count,
+            last: self.last - Duration::from_millis(period),
+            ..self
         })
     }
 

@@ -13,6 +13,7 @@
 //! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
+//! | `other_commands.rs` | nothing: it finds the due times that only another command has settled |
 //! | `hangs.rs` | which start has reported a run that hangs, or one that was abandoned |
 //! | `identity.rs` | the digests of a start's command and host |
 //!
@@ -31,6 +32,7 @@ mod identity;
 mod long_runs;
 mod maintenance;
 mod missed;
+mod other_commands;
 mod resolve;
 mod state;
 

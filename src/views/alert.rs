@@ -54,7 +54,9 @@ fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
         "{host} cannot use the store, at least since {}",
         time(down.since)
     );
-    let mut step = format!("run 'dblock doctor' on {host}; no job can run there");
+    let mut step = format!(
+        "run 'dblock status' on another host, to see whether the jobs run; then 'dblock doctor' on {host}"
+    );
     match down.maintenance {
         Some(Maintenance::Until(end)) => {
             problem += &format!(", during maintenance until {}", time(end));
@@ -92,8 +94,8 @@ impl Message {
         }
         items.sort_by_key(|item| (item.event, Reverse(item.severity)));
         Some(Self {
-            subject: subject(&items),
-            text: body(&items, None),
+            subject: subject(&items, host),
+            text: body(&items, host, None),
             host: host.to_owned(),
             changes: items,
         })
@@ -101,7 +103,7 @@ impl Message {
 
     /// Returns the text, wrapped if it goes to a terminal.
     pub(crate) fn text_for(&self, screen: Option<Screen>) -> String {
-        body(&self.changes, screen)
+        body(&self.changes, &self.host, screen)
     }
 }
 
@@ -131,8 +133,8 @@ fn items_of(update: &KeyUpdate, now: HostTime) -> impl Iterator<Item = AlertItem
         .map(move |notification| AlertItem::of_notification(&update.key, notification, now))
 }
 
-fn subject(items: &[AlertItem]) -> String {
-    let mut names = Vec::from_iter(items.iter().take(NAMED).map(AlertItem::title));
+fn subject(items: &[AlertItem], host: &str) -> String {
+    let mut names = Vec::from_iter(items.iter().take(NAMED).map(|item| item.title(host)));
     if items.len() > NAMED {
         names.push(format!("and {} more", items.len() - NAMED));
     }
@@ -140,11 +142,11 @@ fn subject(items: &[AlertItem]) -> String {
 }
 
 /// Returns a paragraph for each of the first items, and a line for each of the others.
-fn body(items: &[AlertItem], screen: Option<Screen>) -> String {
+fn body(items: &[AlertItem], host: &str, screen: Option<Screen>) -> String {
     let (described, others) = items.split_at(items.len().min(DESCRIBED));
     let mut paragraphs = Vec::from_iter(described.iter().map(|item| item.text(screen)));
     if !others.is_empty() {
-        paragraphs.push(others.iter().map(|item| item.title() + "\n").collect());
+        paragraphs.push(others.iter().map(|item| item.title(host) + "\n").collect());
     }
     paragraphs.join("\n")
 }

@@ -5,7 +5,9 @@ mod json;
 mod list;
 mod locks;
 
-pub(crate) use self::card::{INDENT, card, headline, paragraph, remark, short_cards};
+pub(crate) use self::card::{
+    INDENT, card, headline, paragraph, paragraph_with, remark, short_cards,
+};
 pub(crate) use self::json::{Diagnosed, ScheduleJson};
 pub(crate) use self::list::{KeyedLine, lines, list_text};
 pub(super) use self::locks::last_success;

@@ -130,6 +130,8 @@ mod commands {
     mod retire;
     mod run;
     mod schedules;
+    mod sick_host;
+    mod silences;
     mod suggestions;
     mod watch;
     mod while_pid;

@@ -23,10 +23,17 @@ const RECOVERY: Duration = Duration::from_secs(3600);
 /// The start of a line and that of `dblock alert` may race at the beginning of an outage.
 const SAME_MINUTE: Duration = Duration::from_secs(60);
 
+/// A line that has not looked at the store for longer than this was not being started, as on a host that
+/// was off. It knows nothing of that time.
+const LONGEST_PAUSE: Duration = Duration::from_secs(75 * 60);
+
+/// How long an outage is taken to have lasted when such a line notices it.
+const UNNOTICED: Duration = Duration::from_secs(15 * 60);
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::alert) struct Outage {
-    /// When the line last used the store before it. The outage began between this and `noticed`.
+    /// The outage began between this and `noticed`.
     last_seen: StoreTime,
     noticed: HostTime,
     /// When the line could use the store again.
@@ -45,8 +52,13 @@ impl Outage {
         (last_seen, noticed): (StoreTime, HostTime),
         now: StoreTime,
     ) -> Self {
+        let noticed_at = noticed.taken_as_store_time().min(now);
         let mut outage = Self {
-            last_seen: last_seen - SAME_MINUTE,
+            last_seen: if noticed_at.since(last_seen) > LONGEST_PAUSE {
+                noticed_at - UNNOTICED
+            } else {
+                last_seen - SAME_MINUTE
+            },
             noticed,
             ended: now,
             ..Self::default()
@@ -158,8 +170,13 @@ impl Outage {
         is_due_again_soon || (may_be_waiting && job.now.since(self.ended) < RECOVERY)
     }
 
-    /// Returns the diagnosis of a job that needs a person, with the outage as its cause.
+    /// Returns the diagnosis of a job that needs a person, with the outage as its cause, unless the job
+    /// had lost a run before that.
     pub(in crate::alert) fn restate(&self, diagnosis: &Diagnosis, facts: Facts<'_>) -> Diagnosis {
+        let first_open = facts.schedule.map(|state| state.job.due_at());
+        if first_open.is_some_and(|due| due < self.last_seen) && !self.has_stopped_a_run(facts) {
+            return diagnosis.clone();
+        }
         let outage = self.describe(facts.now);
         match self.lost_due_time(facts) {
             Some(due) if diagnosis.kind == Trouble::NotTried => {
@@ -173,11 +190,12 @@ impl Outage {
         }
     }
 
-    /// Returns whether the outage has cost a job some of these due times.
-    pub(in crate::alert) fn has_caused_gap(&self, key: &Key, gap: Missed) -> bool {
+    /// Returns whether a gap has begun with the outage.
+    pub(in crate::alert) fn has_caused_gap(&self, facts: Facts<'_>, gap: Missed) -> bool {
         // The due time of a run that it has stopped lies before it.
-        let was_held_up = gap.last >= self.last_seen || self.jobs.contains(key.as_str());
-        was_held_up && gap.first <= self.ended
+        let may_be_stopped = self.jobs.contains(facts.key.as_str())
+            && (facts.schedule).is_some_and(|it| it.job.next_due(gap.first) >= self.last_seen);
+        (gap.first >= self.last_seen || may_be_stopped) && gap.first <= self.ended
     }
 
     pub(in crate::alert) fn describe(&self, now: HostTime) -> String {

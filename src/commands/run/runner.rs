@@ -9,6 +9,7 @@ use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
 use super::epilogue::{Hook, HookCall};
+use super::mail::RunMail;
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
@@ -96,7 +97,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the job and releases the lock. Then handles its output, the report and the hook.
-    pub(super) fn run_job(mut self) -> Result<Exit, Error> {
+    pub(super) fn run_job(mut self, mail: Option<RunMail>) -> Result<Exit, Error> {
         let console = self.setup.console;
         let epilogue = &self.spec.epilogue;
         let acquired_at = epilogue.report.as_ref().map(|_| output::now_in_rfc3339());
@@ -118,7 +119,8 @@ impl<'a> Runner<'a> {
         events.dismiss_store();
         self.setup.guard.dismiss();
 
-        ended.print(&outcome, console);
+        let role = mail.and_then(|mail| mail.role_after(&outcome, self.setup.due.as_ref()));
+        ended.print(&outcome, role, console);
         if self.setup.due.is_none() {
             if !self.is_history_full {
                 self.setup.full_history.reset();

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::outage_mail::OutageMail;
+use super::mail::RunMail;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
 use crate::cli::RunOptions;
@@ -26,7 +26,7 @@ pub(crate) struct SimulatedRun {
     console: Console,
     claimant: Claimant,
     due: Option<Due>,
-    mail: Option<OutageMail>,
+    mail: Option<RunMail>,
     context: RunContext,
     waited: Option<Duration>,
 }
@@ -40,7 +40,7 @@ impl SimulatedRun {
         let claimant = config::claimant(&spec.command, None);
         let due = spec.due(&claimant, settings);
         console.mailed = due.as_ref().is_some_and(|due| !due.trigger.is_manual());
-        let mail = || OutageMail::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
+        let mail = || RunMail::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
         Self {
             mail: console.mailed.then(mail),
             context: RunContext::default(),
@@ -126,8 +126,9 @@ impl SimulatedRun {
         machine: &Supervisor,
     ) -> (Exit, Option<Call>) {
         let verdict = Verdict::of(&self.spec, outcome, machine);
-        verdict.print(outcome, self.console);
-        self.mail.inspect(OutageMail::reset);
+        let due = self.due.as_ref();
+        let role = self.mail.and_then(|mail| mail.role_after(outcome, due));
+        verdict.print(outcome, role, self.console);
         let has_context = self.due.is_some() || !verdict.succeeded || verdict.was_interrupted();
         let call = has_context.then(|| Call::KeepContext(grant.clone(), self.context));
         (verdict.exit, call)

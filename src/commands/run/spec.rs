@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
-use super::outage_mail::OutageMail;
+use super::mail::RunMail;
 use crate::cli::{KillModeArg, LeftoversArg, RunOptions, StrayWord, TriggerArg};
 use crate::commands::claim::Claim;
 use crate::commands::refusal::{Refused, RefusedStart};
@@ -120,6 +120,10 @@ impl RunSpec {
                     .prefer
                     .as_ref()
                     .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
+                preferred_host: args
+                    .prefer
+                    .as_deref()
+                    .and_then(|list| Some(Preference::names(list).next()?.to_owned())),
             },
             rerun_options: rerun_options(args),
             directory: config::directory(),
@@ -202,7 +206,7 @@ impl RunSpec {
         refusal: Refusal,
         due: Option<&Due>,
         remarks: &Remarks,
-        mail: Option<OutageMail>,
+        mail: Option<RunMail>,
         session: Session,
     ) -> Refused {
         let role = mail.and_then(|mail| mail.role_of(&refusal, due));

@@ -3,6 +3,7 @@
 use nix::libc;
 
 use super::spec::RunSpec;
+use crate::commands::daily_mail::{MailRole, REMARK};
 use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::Supervisor;
@@ -114,12 +115,14 @@ impl Verdict {
         }
     }
 
-    pub(super) fn print(&self, outcome: &Outcome, console: Console) {
-        match (&self.reason, outcome) {
+    pub(super) fn print(&self, outcome: &Outcome, role: Option<MailRole>, console: Console) {
+        let Some(reason) = &self.reason else { return };
+        match (outcome, role) {
             // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
-            (Some(reason), Outcome::Ended(_)) => console.advise(reason),
-            (Some(reason), _) => console.warn(reason),
-            (None, _) => {}
+            (Outcome::Ended(_), _) => console.advise(reason),
+            (_, None) => console.warn(reason),
+            (_, Some(MailRole::Reports)) => console.warn(&format_args!("{reason}; {REMARK}")),
+            (_, Some(MailRole::StaysSilent)) => console.waiting(reason),
         }
     }
 

@@ -327,6 +327,7 @@ fn only_the_results_of_the_job_itself_are_critical() {
         ("ok 5d, ok 4d, ok 3d, held 9h, own-timeout 6h", false),
         ("daily, ok 28h, held 4h", true),
         ("daily, ok 31h, held 7h", false),
+        ("daily, ok 31h, held 7h, default-timeout 12h", false),
     ] {
         assert_eq!(
             diagnosis_of(scenario).expect(scenario).is_warning,

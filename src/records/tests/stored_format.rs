@@ -572,6 +572,7 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
             count: 7,
             ended: Moment::from_unix_millis(8),
             open: Some(Moment::from_unix_millis(9)),
+            skipped: None,
         }),
         ..Coverage::default()
     };
@@ -645,9 +646,7 @@ fn repeats_of_a_job_that_was_started_again() {
         }],
         unstarted: 5,
         stopped: 6,
-        cancelled: 0,
         is_limited: true,
-        wait: None,
         is_cron_tz_obeyed: Some(false),
         restarts: vec![Restart {
             due,
@@ -656,6 +655,7 @@ fn repeats_of_a_job_that_was_started_again() {
             is_limited: true,
             notified: vec![42],
         }],
+        ..Repeats::default()
     };
     let (schedule, record) = (row(65534, [""; 4]), row(59996, [text, "", "", ""]));
     assert_eq!(
@@ -665,6 +665,43 @@ fn repeats_of_a_job_that_was_started_again() {
     let mut written = Rows::from([schedule]);
     repeats.write(&mut written, NOW);
     assert_stored(&written, record);
+}
+
+#[test]
+fn repeats_with_a_fast_clock_a_preferred_host_and_an_edit() {
+    let repeats = Repeats {
+        ahead: Some((time(1), time(2))),
+        preferred: Some("web-1".into()),
+        edit: Some(crate::records::repeats::OverdueEdit {
+            at: time(4),
+            missed: Missed::once(time(3)),
+        }),
+        ..Repeats::default()
+    };
+    let json = concat!(
+        r#"{"ahead":[1,2],"preferred":"web-1","#,
+        r#""edit":{"at":4,"missed":{"count":1,"first":3,"last":3,"total":0}}}"#
+    );
+    assert_record(59996, json, &repeats, Repeats::read, Repeats::write);
+}
+
+#[test]
+fn a_skipped_due_time_is_in_the_coverage_and_then_in_the_ledger() {
+    let coverage = Coverage {
+        overrun: Some(Overrun {
+            count: 1,
+            ended: time(3),
+            open: None,
+            skipped: Some(time(2)),
+        }),
+        ..Coverage::default()
+    };
+    let json = r#"{"overrun":{"count":1,"ended":3,"open":null,"skipped":2}}"#;
+    assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
+    let mut entry = LedgerEntry::default();
+    entry.set_last_unserved(Some(time(2)));
+    let json = serde_json::to_string(&entry.tidied()).expect("JSON");
+    assert_eq!(json, r#"{"at":0,"unserved":2}"#);
 }
 
 #[test]

@@ -18,7 +18,9 @@ impl ScheduledJob {
     pub(crate) fn late(&self) -> Option<Duration> {
         let due = self.late_from()?;
         let late = self.now.since(due);
-        if !self.is_past_grace(due, self.now) || self.has_timely_run(due) {
+        // The default grace of the old times had passed, whatever that of the new ones is.
+        let was_overdue = self.records.overdue_edit().is_some() && self.records.grace().is_none();
+        if !(was_overdue || self.is_past_grace(due, self.now)) || self.has_timely_run(due) {
             return None;
         }
         Some(late)
@@ -27,8 +29,8 @@ impl ScheduledJob {
     /// Returns the moment from which the job counts as late. May return `None` if that lies in the
     /// future.
     fn late_from(&self) -> Option<StoreTime> {
-        if let Some(first) = self.first_declared() {
-            return Some(first);
+        if self.first_declared().is_some() {
+            return Some(self.due_at());
         }
         if self.records.is_new() {
             // The first start may come at any time, so its due time says nothing.
@@ -57,6 +59,14 @@ impl ScheduledJob {
 
     /// Returns the first due time without a success, which may lie in the future.
     pub(crate) fn due_at(&self) -> StoreTime {
+        match self.records.overdue_edit() {
+            Some(edit) => edit.missed.first,
+            None => self.due_at_current_times(),
+        }
+    }
+
+    /// Like [`Self::due_at`], without the due times from before an edit.
+    pub(in crate::schedule) fn due_at_current_times(&self) -> StoreTime {
         if let Some(first) = self.first_declared() {
             return first;
         }
@@ -120,7 +130,7 @@ impl ScheduledJob {
 
     /// Returns the last due time up to `moment`, unless it has had a success.
     pub(crate) fn open_due_time_before(&self, moment: StoreTime) -> Option<StoreTime> {
-        let first = self.due_at();
+        let first = self.due_at_current_times();
         if first > moment {
             return None;
         }
@@ -138,7 +148,7 @@ impl ScheduledJob {
     pub(crate) fn coming_due_time(&self) -> StoreTime {
         match self.open_due_time_before(self.now) {
             Some(last) => self.next_due(last),
-            None => self.due_at(),
+            None => self.due_at_current_times(),
         }
     }
 
@@ -159,7 +169,12 @@ impl ScheduledJob {
 
     /// Returns whether a host should have started the job again since `moment`.
     pub(crate) fn was_due_after(&self, moment: StoreTime) -> bool {
-        self.is_past_grace(self.next_due(moment), self.now)
+        let next = match self.records.overdue_edit() {
+            Some(edit) if moment < edit.missed.last => edit.missed.last,
+            Some(edit) => self.next_due(moment.max(edit.at)),
+            None => self.next_due(moment),
+        };
+        self.is_past_grace(next, self.now)
     }
 
     /// Returns the first due time after `moment`.
@@ -202,7 +217,7 @@ impl ScheduledJob {
         self.records.grace().is_some() && self.grace(due) >= self.period(due) * 2
     }
 
-    fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
+    pub(in crate::schedule) fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
         match (self.records.grace(), &self.calendar) {
             (Some(given), _) => given,
             (None, Some(_)) => default_grace(self.period(due)),

@@ -14,10 +14,7 @@ impl ScheduledJob {
     pub(in crate::schedule) fn is_lease_of_job(&self, row: &Holder, start: Option<&Due>) -> bool {
         let last_run = self.records.last_run();
         // A run records its beginning only after the grant, and not at all without `--every`.
-        let has_command_of = |job: &JobIdentity| {
-            let who = &row.claimant;
-            JobIdentity::new(who, &who.command, job.schema.as_deref()).id == job.id
-        };
+        let has_command_of = |job: &JobIdentity| job.is_command_of(&row.claimant);
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
         let may_be_job = row.grant.owner.predates_grace()
             || last_run.is_some_and(|run| run.token == row.grant.token || has_command_of(&run.job))

@@ -66,7 +66,8 @@ impl ScheduledJob {
         let record = self.records.record(due);
         let has_failed = self.tried(due).is_some_and(|tried| tried.failures > 0);
         let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
-        (has_failed || was_interrupted).then(|| "another host".to_owned())
+        let was_early = self.records.was_begun_ahead_of_time(due.at);
+        (has_failed || was_interrupted || was_early).then(|| "another host".to_owned())
     }
 
     /// Returns the host on which the job was started for the latest due time, if that was with

@@ -37,6 +37,8 @@ pub(crate) struct RunPolicy {
     pub grace: Option<Duration>,
     /// `None` unless `--prefer` puts another host before this one.
     pub preference: Option<Preference>,
+    /// The first name in `--prefer`.
+    pub preferred_host: Option<String>,
 }
 
 impl RunPolicy {

@@ -37,14 +37,16 @@ fn write_scripts_for_real_hosts() {
 
 /// Returns why a scenario is not replayed. It is asked before the scenario is played.
 fn obstacle(scenario: &Scenario) -> Option<&'static str> {
-    let mut events = scenario.events.iter();
+    let has_event = |test: fn(&Event) -> bool| scenario.events.iter().any(|(_, it)| test(it));
     let has_old_host = scenario.hosts.iter().any(|it| *it != Version::Current);
     if scenario.end - scenario.begin < 3 * DAY {
         Some("they last less than three days")
     } else if !scenario.has_history {
         Some("their store has no history, unlike MariaDB")
-    } else if events.any(|(_, event)| matches!(event, Event::LostReply { .. })) {
+    } else if has_event(|event| matches!(event, Event::LostReply { .. })) {
         Some("they count writes to lose a reply, and SQL needs other writes")
+    } else if has_event(|it| matches!(it, Event::LockedOut { .. } | Event::BrokenRelease { .. })) {
+        Some("one of their hosts is sick, and real hosts share their route and their jobs")
     } else if has_old_host && setting("OLD_HOSTS", 0) == 0 {
         Some("they have an older host, and tests/compat has not built its program")
     } else {

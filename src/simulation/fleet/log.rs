@@ -21,6 +21,10 @@ pub(super) struct Log {
     pub notifications: Vec<Notification>,
     /// When the store was unreachable or read-only.
     pub outages: Vec<Range<i64>>,
+    /// When the first host alone could not use it.
+    pub lockouts: Vec<Range<i64>>,
+    /// The rounds that could not read the store, but found the recipient working.
+    pub failed_rounds: Vec<Round>,
     pub lost_replies: Vec<i64>,
     /// From the backup to its restore.
     pub restores: Vec<Range<i64>>,
@@ -149,6 +153,18 @@ pub(super) struct Downtime {
     pub host: usize,
     pub life: Range<i64>,
     pub loses_files: bool,
+}
+
+impl Log {
+    /// Returns when a host could not use the store.
+    pub(super) fn outages_of(&self, host: usize) -> impl Iterator<Item = &Range<i64>> {
+        let own = self.lockouts.iter().filter(move |_| host == 0);
+        self.outages.iter().chain(own)
+    }
+
+    pub(super) fn is_cut_off(&self, host: usize, span: &Range<i64>) -> bool {
+        self.outages_of(host).any(|outage| overlap(outage, span))
+    }
 }
 
 impl Notification {

@@ -58,7 +58,7 @@ fn fleets_keep_the_six_rules() {
         }
     }
     for (kind, seeds) in &tally.failures {
-        println!("{}", explain(seeds[0], *kind));
+        println!("{}", explain(swarm::draw(seeds[0]), *kind));
     }
     tally.conclude(&format!("{count} fleets from seed {first}"));
 }
@@ -107,9 +107,9 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
         265_002_490,
         265_003_015,
     ] {
-        let scenario = swarm::draw(seed);
+        let scenario = swarm::draw_at_large(seed);
         if let Some(violation) = oracle::judge(&scenario, &player::play(&scenario)).first() {
-            panic!("{}", explain(seed, violation.kind));
+            panic!("{}", explain(scenario, violation.kind));
         }
     }
 }
@@ -164,15 +164,16 @@ fn draw_story(seed: u64) -> Story {
     Story::new(mistake, hosts, fastrand::Rng::with_seed(seed))
 }
 
-/// Returns the timeline of a seed, once it is shrunk.
-fn explain(seed: u64, kind: Kind) -> String {
+/// Returns the timeline of a scenario, once it is shrunk.
+fn explain(scenario: Scenario, kind: Kind) -> String {
+    let seed = scenario.seed;
     let find = |scenario: &Scenario| {
         let log = player::play(scenario);
         let is_wanted = |it: &Violation| it.kind == kind;
         let violation = oracle::judge(scenario, &log).into_iter().find(is_wanted)?;
         Some((log, violation))
     };
-    let scenario = shrink::shrink(swarm::draw(seed), |it| find(it).is_some());
+    let scenario = shrink::shrink(scenario, |it| find(it).is_some());
     let (log, violation) = find(&scenario).expect("the same result for the same scenario");
     format!(
         "seed {seed}:\n{}",

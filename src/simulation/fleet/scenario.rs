@@ -90,7 +90,22 @@ pub(super) enum Event {
         job: usize,
         length: i64,
     },
+    /// It fails on the first host alone.
+    BrokenRelease {
+        job: usize,
+        length: i64,
+    },
+    /// From now on, each run takes twice as long as the one before, up to `length`.
+    GrowsSlower {
+        job: usize,
+        length: i64,
+    },
 
+    /// The first host alone cannot use the store.
+    LockedOut {
+        how: Lockout,
+        length: i64,
+    },
     HostsOff {
         which: Hosts,
         how: PowerOff,
@@ -174,7 +189,23 @@ pub(super) enum PowerOff {
     Crash,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Lockout {
+    WrongPassword,
+    CutOff,
+}
+
 impl Scenario {
+    /// Returns what keeps a host alone from the store at a moment, and until when.
+    pub(super) fn lockout(&self, host: usize, now: i64) -> Option<(Lockout, i64)> {
+        self.events.iter().find_map(|(at, event)| match *event {
+            Event::LockedOut { how, length } if host == 0 && (*at..at + length).contains(&now) => {
+                Some((how, at + length))
+            }
+            _ => None,
+        })
+    }
+
     /// Returns when a job's times or the zone were edited.
     pub(super) fn edits(&self, number: usize) -> impl Iterator<Item = i64> {
         let is_edit = move |event: &Event| match event {
@@ -210,6 +241,8 @@ impl Event {
             | Self::NextRunTakes { job, .. }
             | Self::NextRunHangs { job }
             | Self::CannotBeExecuted { job, .. }
+            | Self::BrokenRelease { job, .. }
+            | Self::GrowsSlower { job, .. }
             | Self::Unblock { job }
             | Self::Resolve { job }
             | Self::Retire { job }

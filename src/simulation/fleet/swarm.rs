@@ -5,7 +5,7 @@
 
 use fastrand::Rng;
 
-use super::scenario::{AlertLine, Event, Hosts, Job, PowerOff, Scenario, Version};
+use super::scenario::{AlertLine, Event, Hosts, Job, Lockout, PowerOff, Scenario, Version};
 use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
 /// 22 March 2027, UTC. The clocks change in Berlin six days later.
@@ -73,6 +73,23 @@ const EVENTS: &[(u32, Feature)] = &[
     (4, |it| it.add_lasting(|length| Event::OtherCommand { job: 0, length })),
 ];
 
+/// What needs a fleet of a certain kind, and so would hardly be drawn by chance.
+#[rustfmt::skip]
+const SITUATIONS: &[Feature] = &[
+    // One sick host among healthy ones, and a job that outgrows its period.
+    |it| it.add_lasting(|length| Event::LockedOut { how: Lockout::WrongPassword, length }),
+    |it| it.add_lasting(|length| Event::LockedOut { how: Lockout::CutOff, length }),
+    |it| it.add_lasting(|length| Event::BrokenRelease { job: 0, length }),
+    Draft::grow_slower,
+    // An option or a command, and the mishap that it exists for.
+    Draft::interrupt_only_try,
+    Draft::time_out_only_try,
+    Draft::start_after_wait,
+    Draft::fail_only_start,
+    Draft::start_ahead_of_time,
+    Draft::overrun_maintenance,
+];
+
 struct Draft {
     scenario: Scenario,
     /// The due time around which things happen.
@@ -80,28 +97,51 @@ struct Draft {
     random: std::cell::RefCell<Rng>,
 }
 
+/// Every second seed has one of the [`SITUATIONS`], and at most one event beside it.
 pub(super) fn draw(seed: u64) -> Scenario {
-    let mut draft = Draft::healthy(seed);
-    for (chance, add) in TRAITS {
-        if draft.random.get_mut().u32(..100) < *chance {
-            add(&mut draft);
-        }
+    if seed.is_multiple_of(2) {
+        return draw_at_large(seed);
     }
-    let total: u32 = EVENTS.iter().map(|(weight, _)| weight).sum();
-    for _ in 0..draft.pick(&[1, 1, 2, 2, 2, 2, 2, 3, 3, 4]) {
-        let mut ticket = draft.random.get_mut().u32(..total);
-        for (weight, feature) in EVENTS {
-            if ticket < *weight {
-                feature(&mut draft);
-                break;
-            }
-            ticket -= weight;
-        }
-    }
+    let mut draft = Draft::with_traits(seed);
+    let hosts = &mut draft.scenario.hosts;
+    hosts.resize(hosts.len().max(2), Version::Current);
+    draft.pick(SITUATIONS)(&mut draft);
+    draft.add_events(draft.pick(&[0, 0, 1]));
+    draft.finish()
+}
+
+/// Draws each trait and each event by itself.
+pub(super) fn draw_at_large(seed: u64) -> Scenario {
+    let mut draft = Draft::with_traits(seed);
+    draft.add_events(draft.pick(&[1, 1, 2, 2, 2, 2, 2, 3, 3, 4]));
     draft.finish()
 }
 
 impl Draft {
+    fn with_traits(seed: u64) -> Self {
+        let mut draft = Self::healthy(seed);
+        for (chance, add) in TRAITS {
+            if draft.random.get_mut().u32(..100) < *chance {
+                add(&mut draft);
+            }
+        }
+        draft
+    }
+
+    fn add_events(&mut self, count: usize) {
+        let total: u32 = EVENTS.iter().map(|(weight, _)| weight).sum();
+        for _ in 0..count {
+            let mut ticket = self.random.get_mut().u32(..total);
+            for (weight, feature) in EVENTS {
+                if ticket < *weight {
+                    feature(self);
+                    break;
+                }
+                ticket -= weight;
+            }
+        }
+    }
+
     fn healthy(seed: u64) -> Self {
         let mut random = Rng::with_seed(seed);
         let (fields, period) = match random.u8(..10) {
@@ -239,7 +279,10 @@ impl Draft {
     }
 
     fn add_until(&mut self, length: i64, event: Event) {
-        let at = self.moment();
+        self.add_at(self.moment(), length, event);
+    }
+
+    fn add_at(&mut self, at: i64, length: i64, event: Event) {
         self.scenario.end = self.scenario.end.max(at + length);
         self.scenario.events.push((at, event));
     }
@@ -336,6 +379,86 @@ impl Draft {
                 fields: fields.to_owned(),
             });
         }
+    }
+
+    /// The job is an hourly one, because a run of days takes long to play.
+    fn grow_slower(&mut self) {
+        *self.job() = Job {
+            key: KEYS[0].to_owned(),
+            fields: "0 * * * *".to_owned(),
+            period: HOUR,
+            length: 12 * MINUTE,
+            is_interval: self.job().is_interval,
+            grace: self.job().grace.map(|_| 2 * HOUR),
+            timeout: self.job().timeout.map(|_| 3 * HOUR),
+            ..Job::default()
+        };
+        self.scenario.is_script = false;
+        self.scenario.begin = self.focus - HOUR * 5 / 2;
+        let length = self.pick(&[95, 100, 110]) * MINUTE;
+        self.add_before_run(4 * HOUR, Event::GrowsSlower { job: 0, length });
+    }
+
+    fn add_before_run(&mut self, length: i64, event: Event) {
+        self.add_at(self.focus - self.period() / 3, length, event);
+    }
+
+    fn allow_one_try(&mut self) {
+        (self.job().tries, self.job().at_most_once) = (Some(1), false);
+    }
+
+    fn interrupt_only_try(&mut self) {
+        self.allow_one_try();
+        let during_run = self.focus + self.job().delay + 2 * SECOND + self.job().length / 2;
+        let length = self.length();
+        let event = Event::HostsOff {
+            which: Hosts::Busy,
+            how: self.pick(&[PowerOff::Shutdown, PowerOff::Crash]),
+            length,
+            loses_files: false,
+        };
+        self.add_at(during_run, length, event);
+    }
+
+    fn time_out_only_try(&mut self) {
+        self.allow_one_try();
+        self.job().timeout = Some(self.job().length * 2 + self.part_of_period(&[12]));
+        self.add_before_run(0, Event::NextRunHangs { job: 0 });
+    }
+
+    fn fail_one_run(&mut self) {
+        let length = self.period() / 2;
+        self.add_before_run(length, Event::Fails { job: 0, length });
+    }
+
+    fn start_after_wait(&mut self) {
+        self.job().wait = Some(self.part_of_period(&[6]));
+        self.fail_one_run();
+        let at = self.focus + self.period() / 3;
+        self.add_at(at, 0, Event::TryInTerminal { job: 0 });
+    }
+
+    fn fail_only_start(&mut self) {
+        self.job().at_most_once = true;
+        self.job().grace = Some(self.period() * self.pick(&[1, 2]));
+        self.fail_one_run();
+    }
+
+    fn start_ahead_of_time(&mut self) {
+        self.job().at_most_once = true;
+        let (host, by) = (self.scenario.hosts.len() - 1, self.part_of_period(&[3, 1]));
+        self.add(Event::WrongClock { host, by });
+    }
+
+    fn overrun_maintenance(&mut self) {
+        let (at, length) = (self.moment(), 20 * MINUTE);
+        let block = Event::Block {
+            job: None,
+            length,
+            is_announced: true,
+        };
+        self.add_at(at, length, block);
+        self.add_at(at + length / 2, length, Event::StoreUnreachable { length });
     }
 
     fn lose_reply(&mut self) {

@@ -165,6 +165,15 @@ fn describe(scenario: &Scenario, event: &Event) -> String {
         Event::CannotBeExecuted { length: it, .. } => {
             format!("web-1 lacks the command of {key} for {}", length(it))
         }
+        Event::BrokenRelease { length: it, .. } => {
+            format!("{key} fails on web-1 for {}", length(it))
+        }
+        Event::GrowsSlower { length: it, .. } => {
+            format!("{key} grows slower, up to {}", length(it))
+        }
+        Event::LockedOut { how, length: it } => {
+            format!("web-1 is locked out for {}: {how:?}", length(it))
+        }
         Event::HostsOff {
             which,
             how,

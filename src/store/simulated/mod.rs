@@ -49,6 +49,8 @@ pub(crate) struct Connection {
     /// The records that the client's version neither reads nor writes.
     unknown_slots: Range<u16>,
     writes_history: bool,
+    /// What every call of this client fails with, although the database is well.
+    pub refusal: Option<StoreError>,
 }
 
 thread_local! {
@@ -75,6 +77,7 @@ impl Connection {
             database,
             unknown_slots,
             writes_history: true,
+            refusal: None,
         }
     }
 
@@ -83,7 +86,7 @@ impl Connection {
         if database.is_unreachable {
             return Err(StoreError::Unreachable("cannot connect".to_owned()));
         }
-        Ok(database)
+        self.refusal.clone().map_or(Ok(database), Err)
     }
 
     fn read<T>(&self, call: impl FnOnce(&mut InMemory<'_>) -> Result<T>) -> Result<T> {

@@ -6,9 +6,9 @@ use crate::alert::{Notification, Problem};
 use crate::health::{AlertSeverity, Diagnosis, Success};
 use crate::lock::Key;
 use crate::output::Screen;
-use crate::output::text::{moment_in_zone, plain};
+use crate::output::text::{moment_in_zone, plain, rfc3339};
 use crate::system::moment::HostTime;
-use crate::views::status::{paragraph, remark};
+use crate::views::status::{paragraph_with, remark};
 
 /// The kinds of item, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -35,6 +35,11 @@ pub(super) struct AlertItem {
     next_step: Option<String>,
     /// The last lines of a failed job.
     output: Option<String>,
+    command: Option<String>,
+    next_due: Option<String>,
+    /// The last two as the text shows them, with their labels.
+    #[serde(skip)]
+    facts: Vec<(&'static str, String)>,
     /// The diagnosis in full, if the item has one.
     #[serde(skip)]
     details: Option<Diagnosis>,
@@ -56,6 +61,9 @@ impl AlertItem {
             summary: plain(summary),
             next_step: step.map(plain),
             output: None,
+            command: None,
+            next_due: None,
+            facts: Vec::new(),
             details: None,
         }
     }
@@ -63,14 +71,20 @@ impl AlertItem {
     /// `now` is this host's time of day.
     pub(super) fn of_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
         match notification {
-            Notification::Trouble(problem) => Self::of_problem(AlertEvent::Trouble, key, problem),
-            Notification::Reminder(problem) => Self::of_problem(AlertEvent::Reminder, key, problem),
+            Notification::Trouble(problem) => {
+                Self::of_problem(AlertEvent::Trouble, key, problem, now)
+            }
+            Notification::Reminder(problem) => {
+                Self::of_problem(AlertEvent::Reminder, key, problem, now)
+            }
             Notification::Recovered {
                 from,
                 success,
                 resolution,
             } => Self::of_recovery(key, from, success.as_ref(), resolution.as_deref(), now),
-            Notification::Missed(problem) => Self::of_problem(AlertEvent::Missed, key, problem),
+            Notification::Missed(problem) => {
+                Self::of_problem(AlertEvent::Missed, key, problem, now)
+            }
             Notification::Restarted { problem } => {
                 let name = Notification::RESTARTED;
                 let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
@@ -99,8 +113,12 @@ impl AlertItem {
         }
     }
 
-    fn of_problem(event: AlertEvent, key: &Key, problem: &Problem) -> Self {
+    fn of_problem(event: AlertEvent, key: &Key, problem: &Problem, now: HostTime) -> Self {
         let diagnosis = &problem.diagnosis;
+        let command = problem.command.clone().map(|it| ("command", it));
+        let next_due = problem
+            .next_due
+            .map(|at| ("next due", moment_in_zone(at, now)));
         Self {
             event,
             severity: problem.severity,
@@ -109,6 +127,9 @@ impl AlertItem {
             summary: plain(&format!("{key}: {diagnosis}")),
             next_step: Some(diagnosis.advice()),
             output: problem.output.clone(),
+            command: problem.command.as_deref().map(plain),
+            next_due: problem.next_due.and_then(rfc3339),
+            facts: command.into_iter().chain(next_due).collect(),
             details: Some(diagnosis.clone()),
         }
     }
@@ -148,13 +169,13 @@ impl AlertItem {
             AlertEvent::Reminder => format!("Reminder: {key}"),
             _ => key.to_string(),
         };
-        paragraph(&name, diagnosis, self.output.as_ref(), screen)
+        paragraph_with(&self.facts, &name, diagnosis, self.output.as_ref(), screen)
     }
 
-    /// Returns a few words for a subject or a list.
-    pub(super) fn title(&self) -> String {
+    /// Returns a few words for a subject or a list. The sending `host` knows only of its own access to the store.
+    pub(super) fn title(&self, host: &str) -> String {
         let what = match (self.event, &self.diagnosis) {
-            (AlertEvent::StoreDown, _) => "the store is down",
+            (AlertEvent::StoreDown, _) => &format!("{host} cannot use the store"),
             (AlertEvent::StoreUp, _) => "the store is back",
             (AlertEvent::Suspected, _) => "may be two jobs",
             (AlertEvent::Recovered, _) | (_, None) => "RECOVERED",

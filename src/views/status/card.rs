@@ -102,6 +102,17 @@ pub(crate) fn paragraph(
     output: Option<&String>,
     screen: Option<Screen>,
 ) -> String {
+    paragraph_with(&[], key, diagnosis, output, screen)
+}
+
+/// Like [`paragraph`], with labelled `facts` before the steps.
+pub(crate) fn paragraph_with(
+    facts: &[(&str, String)],
+    key: &dyn Display,
+    diagnosis: &Diagnosis,
+    output: Option<&String>,
+    screen: Option<Screen>,
+) -> String {
     let mut card = Card::new(key, Some(diagnosis), screen);
     if let Some(output) = output
         && let Some(line) = output.trim_end().lines().last()
@@ -110,6 +121,9 @@ pub(crate) fn paragraph(
             .saturating_sub(INDENT)
             .saturating_mul(QUOTE_HEIGHT);
         card.text += &quoted(&shortened(&plain(line), room), INDENT, screen);
+    }
+    for (label, value) in facts {
+        card.verbatim(label, value);
     }
     card.steps(diagnosis);
     card.text

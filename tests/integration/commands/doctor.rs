@@ -30,7 +30,10 @@ pub(crate) type Findings = Vec<(String, String, String)>;
 /// Runs `doctor` and returns its findings.
 #[track_caller]
 pub(crate) fn findings(call: Dblock, status: i32) -> Findings {
-    let output = call.run().code(status).quiet();
+    findings_in(&call.run().code(status).quiet())
+}
+
+fn findings_in(output: &crate::support::dblock::Output) -> Findings {
     let json: serde_json::Value = serde_json::from_str(output.text()).expect("JSON");
     let findings = json.as_array().expect("an array").iter().map(|finding| {
         let text = |name: &str| finding[name].as_str().expect("a text").to_owned();
@@ -172,7 +175,13 @@ fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs() {
         check.text().starts_with("OK: not checked: earlier runs"),
         "{check:?}"
     );
-    let found = findings(doctor(&store.url()).args(briefly), 0);
+    let output = doctor(&store.url()).args(briefly).run();
+    // Only after a slow test lock does doctor look for sessions that block the tables.
+    crate::support::assert_in_time!(
+        !output.text().contains("\"blocked\""),
+        "doctor has found the server slow"
+    );
+    let found = findings_in(&output.code(0).quiet());
     assert!(
         complaints(&found).contains(&("examination", "warning")),
         "{found:?}"

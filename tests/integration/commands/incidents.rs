@@ -129,6 +129,22 @@ fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
 }
 
 #[test]
+fn a_short_outage_is_not_blamed_for_the_holiday_before_it() {
+    let site = Site::new();
+    site.run("01-08 02:00", NIGHTLY);
+    site.outage("01-08 18:05", "01-11 08:10");
+    let mut changes = site.changes_on("web-1", "01-11 08:15");
+    site.run("01-12 02:00", NIGHTLY);
+    changes.extend(site.changes_on("web-1", "01-12 02:05"));
+    let text = String::from_iter(changes.into_iter().map(|it| it.summary));
+    assert_says(
+        &text,
+        &["NOT TRIED", "3 due times"],
+        &["was away", "held up"],
+    );
+}
+
+#[test]
 fn an_outage_pages_unless_every_job_in_use_was_blocked_with_an_end() {
     for commands in [
         &["block job"][..],

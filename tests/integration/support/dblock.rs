@@ -396,7 +396,12 @@ fn leftovers(directory: &Path) -> Vec<PathBuf> {
 
 /// Returns whether a file limits cron's mail to one a day.
 fn is_about_mail(name: &str) -> bool {
-    ["dblock-outage-", "dblock-metrics-", "dblock-undelivered-"]
-        .iter()
-        .any(|prefix| name.starts_with(prefix))
+    [
+        "dblock-outage-",
+        "dblock-not-started-",
+        "dblock-metrics-",
+        "dblock-undelivered-",
+    ]
+    .iter()
+    .any(|prefix| name.starts_with(prefix))
 }

@@ -183,3 +183,16 @@ fn a_revoked_lease_starts_no_job() {
     let why = "it was revoked by an operator".to_owned();
     assert_eq!(end, [Action::Finish(Outcome::Unproven(why))]);
 }
+
+#[test]
+fn a_long_kill_after_does_not_outlast_a_lost_lease() {
+    let patient = RunPlan {
+        kill_after: Duration::from_secs(60),
+        ..plan(None, Leftovers::Wait)
+    };
+    let (mut machine, _) = Supervisor::begin(patient, at(0), at(0));
+    machine.step(Event::Started, at(0));
+    let asked = machine.step(Event::Timer, at(8400));
+    assert!(asked.contains(&Action::Terminate(Scope::Tree)));
+    assert!(machine.step(Event::Timer, at(11_400)).contains(&TREE));
+}

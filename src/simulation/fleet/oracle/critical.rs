@@ -6,21 +6,23 @@ use std::ops::Range;
 use super::truth::{TTL, Truth, is_known_success};
 use super::verdict::Verdict;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{Notification, Run, Severity, Starter};
+use crate::simulation::fleet::log::{Notification, Run, RunEnd, Severity, Starter};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};
 
 pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
     let mut rounds = Vec::from_iter(truth.log.rounds.iter().map(|round| round.at));
     rounds.dedup();
     for at in rounds.into_iter().filter(|at| *at < truth.removed_at()) {
-        if truth.open_incident(at) != Some(Severity::Critical)
-            && let Some(kind) = need_for_a_person(truth, at)
-        {
-            verdict.add(
-                (3, kind),
-                at,
-                format!("{} is not critical after this round", truth.job.key),
-            );
+        let Some(kind) = unrepaired_failure(truth, at).or_else(|| need_for_a_person(truth, at))
+        else {
+            continue;
+        };
+        let is_recent = |it: &&Notification| it.is_trouble() && (at - DAY..=at).contains(&it.at);
+        if truth.open_incident(at) != Some(Severity::Critical) {
+            let detail = format!("{} is not critical after this round", truth.job.key);
+            verdict.add((3, kind), at, detail);
+        } else if !truth.notifications.iter().any(is_recent) && !truth.has_maintenance_in(at..at) {
+            verdict.add((3, "a lasting problem has no reminder"), at, &truth.job.key);
         }
     }
     for page in truth
@@ -32,6 +34,23 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             verdict.add((3, kind), page.at, &page.summary);
         }
     }
+}
+
+/// A failure does not wait for the grace, unless that is long enough for the next run to make up for it.
+fn unrepaired_failure(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
+    let job = truth.job;
+    let run = truth.runs.iter().rfind(|run| run.life.start <= now)?;
+    let span = run.life.end..now;
+    let may_wait = job.grace >= Some(2 * job.period) && !job.at_most_once;
+    // Later due times have their own rules.
+    let is_latest = (run.due..run.due + job.period - job.period / 10).contains(&now);
+    let is_open = run.end == RunEnd::Failed
+        && run.by == Starter::Cron
+        && run.is_recorded
+        && !span.is_empty()
+        && !truth.is_settled_in(span.clone())
+        && !truth.has_restore_in(span);
+    (is_open && is_latest && !may_wait).then_some("a failed job is not critical")
 }
 
 /// Returns why the job has to be critical at a moment.
@@ -55,9 +74,15 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
         .filter(is_open);
     // The store expects an interval's next run a period after whatever has happened last.
     let since = |due: &DueTime| due.at - if truth.job.is_interval { period } else { 0 };
+    let overdue_at = |due: &DueTime| {
+        let runs = truth.runs.iter().filter(|run| run.life.start < due.next);
+        runs.map(|run| run.life.end + TTL)
+            .fold(due.at + due.grace + MINUTE, i64::max)
+    };
     let is_excused = |due: &DueTime| {
         // dblock-alert(1): "The due times that the job misses because of the block do not count as trouble."
-        truth.has_maintenance_in(since(due)..now)
+        truth.has_maintenance_in(since(due)..due.at + truth.job.delay + MINUTE)
+            || truth.has_maintenance_in(now..now)
             // dblock-alert(1): after an outage, a job "gets time to recover: until its next due time and
             // grace, if that is within an hour, or else an hour if its hosts may still be waiting".
             || truth.has_outage_in(now - HOUR - due.grace.min(HOUR) - 10 * MINUTE..now)
@@ -70,13 +95,13 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             // Not in the manual of 0.2.3: a restored store does not show when it was restored, nor what ran
             // before that. So "then" counts from a host's first look at it.
             || (truth.notices_restore_in(since(due) - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
-            // alerts.md: a new diagnosis is "critical; warning for MISMATCH".
-            || (truth.may_have_mismatch(now) && has_mismatch(truth, now))
+            // alerts.md: a MISMATCH is a warning until the job "has missed two due times in a row".
+            || (has_mismatch(truth, now) && (now <= due.next + due.grace + MINUTE || truth.run_at(now).is_some()))
             // schedules.md: the store goes by the old times until you "let the store know".
             || (truth.has_undeclared_edit(now) && !truth.has_begun(due, now))
             // jobs.md: a declaration "records the new schedule in the store, so the job does not become
             // overdue at its old time".
-            || truth.has_edit_in(due.at..now + 1)
+            || truth.has_edit_in(due.at..(now + 1).min(overdue_at(due)))
     };
     overdue.find(|due| !is_excused(due))?;
     match truth.run_at(now) {
@@ -178,9 +203,6 @@ fn lack_of_grounds(truth: &Truth<'_>, page: &Notification) -> Option<&'static st
         let has_succeeded = truth
             .successes()
             .any(|run| (restore.end..now).contains(&run.life.end));
-        // `resolve` may leave one of the new times open that an edit has put after the last success.
-        let is_edited = lost.is_some_and(|run| truth.has_edit_in(run.life.end..now));
-        let is_left_open = is_left_open || (is_edited && says_overdue);
         if !truth.is_settled_in(restore.end..now - 1) || (is_left_open && !has_succeeded) {
             let has_seen_it = lost.is_some_and(|run| truth.knows_of_loss(page.host, run, now));
             return has_seen_it.then_some("a success that a restore has lost is critical");
@@ -203,9 +225,12 @@ fn has_failed(truth: &Truth<'_>, now: i64) -> bool {
             .commands("resolve")
             .any(|it| (run.life.end..now).contains(&it.at) && !truth.is_forgotten(it.at, now))
     };
+    // dblock-alert(1): another host gets a minute to run a job that one could not start.
+    let may_be_taken_over =
+        |run: &Run| run.end == RunEnd::NotExecuted && now - run.life.end < MINUTE;
     truth
         .last_run_ended_by(now)
-        .is_some_and(|run| !is_known_success(run) && !is_resolved(run))
+        .is_some_and(|run| !is_known_success(run) && !is_resolved(run) && !may_be_taken_over(run))
 }
 
 fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {

@@ -3,7 +3,7 @@
 
 use super::truth::{Truth, is_known_success};
 use super::verdict::Verdict;
-use crate::simulation::fleet::log::{Log, Notification, RunEnd, Severity, Starter, overlap};
+use crate::simulation::fleet::log::{Log, Notification, Run, RunEnd, Severity, Starter, overlap};
 use crate::simulation::fleet::scenario::Scenario;
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE};
 
@@ -69,13 +69,18 @@ fn fault_of_end(
     // dblock-alert(1): "If the trouble is already over by then, you get it as a warning, together with the
     // recovery." A MISMATCH ends when the hosts agree again.
     let is_of_job = beginning.at < end.at && !previous.is_some_and(|it| it.is("MISMATCH"));
-    let last_run = truth
-        .last_run_ended_by(end.at)
-        .filter(|run| !truth.is_forgotten(run.life.end, end.at));
-    // dblock-alert(1): a job also recovers if it "no longer needs attention for another reason".
-    if last_run.is_some_and(|run| run.by == Starter::OtherCommand) {
-        return None;
-    }
+    let is_known = |run: &&&Run| !truth.is_forgotten(run.life.end, end.at);
+    let mut ended = truth.runs.iter().filter(|run| run.life.end <= end.at);
+    // dblock-alert(1): a job also recovers if it "no longer needs attention for another reason". The trouble
+    // may have been that of another command.
+    let was_other_command = ended
+        .clone()
+        .next_back()
+        .is_some_and(|run| run.by == Starter::OtherCommand);
+    let is_of_job = is_of_job && (!was_other_command || truth.has_open_due_time(end.at));
+    let last_run = ended
+        .rfind(|run| run.by != Starter::OtherCommand)
+        .filter(is_known);
     let has_failed = last_run.is_some_and(|run| {
         // dblock-retire(1): "A run in progress keeps its lease, and still records how it ends", if it can.
         let since = if run.is_recorded {
@@ -197,7 +202,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict)
             .iter()
             .filter(|it| it.host == host && it.key.is_none())
         {
-            let is_down = log.outages.iter().any(|outage| outage.contains(&this.at));
+            let is_down = log.outages_of(host).any(|outage| outage.contains(&this.at));
             let is_up_event = this.event == "store-up";
             let kind = match open {
                 _ if is_down == is_up_event => Some("a message about the store is false"),
@@ -227,7 +232,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict)
     let is_page = |it: &&Notification| it.key.is_none() && it.severity == Severity::Critical;
     for page in log.notifications.iter().filter(is_page) {
         // dblock-alert(1): "The store has been unavailable for a minute".
-        let is_down = |at: i64| log.outages.iter().any(|outage| outage.contains(&at));
+        let is_down = |at: i64| log.outages_of(page.host).any(|outage| outage.contains(&at));
         if !is_down(page.at + MINUTE) {
             verdict.add((3, "a short outage is critical"), page.at, &page.summary);
         }

@@ -12,6 +12,7 @@
 //! | `incidents.rs` | 4. An incident has one beginning and one true end. |
 //! | `statements.rs` | 5. What dblock states, predicts or advises is true. |
 //! | `quiet.rs` | 6. A healthy fleet is silent, and a lasting cause mails once a day. |
+//! | `required.rs` | 1 and 3: a standby takes over, and an outage or a covered due time is reported |
 //! | `crontabs.rs` | all of them, for crontabs with quirks and mistakes |
 
 mod critical;
@@ -20,6 +21,7 @@ mod incidents;
 mod quiet;
 mod repeats;
 mod reported;
+mod required;
 mod statements;
 mod truth;
 mod verdict;
@@ -36,12 +38,14 @@ pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
     for job in 0..scenario.jobs.len() {
         let truth = Truth::of(scenario, log, job);
         reported::check(&truth, &mut verdict);
+        required::check(&truth, &mut verdict);
         repeats::check(&truth, &mut verdict);
         critical::check(&truth, &mut verdict);
         incidents::check(&truth, &mut verdict);
         statements::check(&truth, &mut verdict);
         quiet::check(&truth, &mut verdict);
     }
+    required::check_outages(scenario, log, &mut verdict);
     incidents::check_store(scenario, log, &mut verdict);
     quiet::check_monitoring(scenario, log, &mut verdict);
     verdict.0

@@ -23,8 +23,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
         .map(|block| (block.life.clone(), "a block mails more than once a day"));
     let outages = truth
         .log
-        .outages
-        .iter()
+        .outages_of(0)
         .map(|outage| (outage.clone(), "an outage mails more than once a day"));
     let runs = truth
         .runs
@@ -43,6 +42,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
                     .filter(|run| run.life.end <= mail.at);
                 ended.all(|run| run.is_recorded && run.end != RunEnd::Interrupted)
             })
+            .filter(|(mail, _)| mail.host == 0 || !truth.log.lockouts.contains(&cause))
             // A mismatch is a cause of its own.
             .filter(|(mail, _)| {
                 !(mail.text.contains("MISMATCH") && truth.may_have_mismatch(mail.at))
@@ -89,6 +89,7 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
     let is_too_late = (truth.job.wait).is_some_and(|wait| start.life.start > start.due + wait);
     // A lost reply or a preferred host that is off holds up a step of a script, and may cost a later one its run.
     let was_held_up = truth.log.lost_replies.iter().any(|at| since.contains(at))
+        || truth.log.is_cut_off(0, &since)
         || truth
             .log
             .downtimes
@@ -96,7 +97,7 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
             .any(|it| overlap(&it.life, &since));
     has_odd_run
         || (is_too_late && was_held_up)
-        || truth.has_outage_in(since.clone())
+        || truth.log.is_cut_off(start.host, &since)
         || truth
             .log
             .blocks
@@ -117,8 +118,7 @@ fn second_in_a_day<'a>(
         // Another cause may begin or end between the two, and a host without its files knows nothing.
         // Nor does the store after `retire`.
         let mut others = log
-            .outages
-            .iter()
+            .outages_of(first.host)
             .chain(&log.recipient_failures)
             .chain(log.blocks.iter().map(|it| &it.life));
         let has_changed = others.any(|other| {
@@ -210,7 +210,7 @@ pub(super) fn check_monitoring(scenario: &Scenario, log: &Log, verdict: &mut Ver
             "metrics mails more than once a day",
         ),
     ];
-    let causes = || log.outages.iter().chain(&log.recipient_failures);
+    let causes = || log.outages_of(0).chain(&log.recipient_failures);
     for (sender, without_cause, too_often) in lines {
         let mails = || log.mails.iter().filter(move |mail| mail.from == sender);
         if let Some(mail) = mails().find(|mail| !causes().any(|cause| cause.contains(&mail.at))) {

@@ -1,6 +1,6 @@
 //! Rule 2: no due time is started more often than its entry allows.
 
-use super::truth::Truth;
+use super::truth::{Truth, is_known_success};
 use super::verdict::Verdict;
 use crate::simulation::fleet::log::{Run, RunEnd, Starter};
 use crate::simulation::fleet::scheduler::SECOND;
@@ -31,11 +31,18 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     if job.at_most_once && !earlier.is_empty() {
         return Some("a second start under --at-most-once");
     }
-    // schedules.md: "A wrong clock may cause one extra run." dblock-retire(1): the store forgets the job.
+    // schedules.md: "A wrong clock may cause one extra run."
+    if truth.clock_error(now) > 0 && truth.removed_at() >= now {
+        let successes = earlier
+            .iter()
+            .filter(|it| is_known_success(it) && it.by == Starter::Cron);
+        return (successes.count() > 1).then_some("a wrong clock causes several extra runs");
+    }
+    // dblock-retire(1): the store forgets the job.
     // schedules.md: with an interval, "the due time is the moment at which the host started the job".
     let is_own_due_time =
         job.is_interval && (run.by == Starter::Terminal || truth.is_held_up_by_script(run));
-    if truth.clock_error(now) > 0 || truth.removed_at() < now || is_own_due_time {
+    if truth.removed_at() < now || is_own_due_time {
         return None;
     }
     // schedules.md: "If the store is unreachable from the end of the job until its lease expires, dblock

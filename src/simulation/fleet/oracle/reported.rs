@@ -1,9 +1,9 @@
 //! Rule 1: each due time has a success, was resolved, or is reported.
 
-use super::truth::{TTL, Truth};
+use super::truth::{TTL, Truth, is_known_success};
 use super::verdict::Verdict;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{RunEnd, Severity, Starter};
+use crate::simulation::fleet::log::{NEVER, RunEnd, Severity, Starter};
 use crate::simulation::fleet::scenario::AlertLine;
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
@@ -17,8 +17,9 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             .runs
             .iter()
             .any(|run| run.end == RunEnd::Running && run.life.start < due.next);
-        // dblock-retire(1): "Retiring a key silences its alert."
-        let is_retired = truth.removed_at() < truth.scenario.end;
+        // dblock-retire(1): "Retiring a key silences its alert." After an outage, that may take an hour to come.
+        let reported_by = truth.next_round(truth.next_round(due.next + due.grace) + HOUR);
+        let is_retired = truth.removed_at() < reported_by.min(truth.scenario.end);
         if has_success
             || !has_had_time
             || is_still_running
@@ -87,7 +88,19 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
         .map(|run| run.life.start)
         .fold(due.at, i64::min);
     let later = truth.notifications.iter().filter(|it| it.at >= since);
-    let reports = later.filter(|it| it.is_trouble() || it.event == "missed");
+    // Whatever comes after the round that sees the next success is about something else, unless it is a summary.
+    let ended = truth
+        .successes()
+        .find(|run| is_known_success(run) && run.life.end > due.at);
+    let seen_at = ended.map_or(NEVER, |run| truth.next_round(run.life.end + TTL));
+    let summed_up_at = if truth.had_trouble_shortly_before(seen_at) {
+        truth.next_round(seen_at + DAY)
+    } else {
+        seen_at
+    };
+    let reports = later.filter(|it| {
+        (it.is_trouble() && it.at <= seen_at) || (it.event == "missed" && it.at <= summed_up_at)
+    });
     let gravest = reports
         .map(|it| it.severity)
         .max()

@@ -85,7 +85,15 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
 
 fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let (now, text) = (sent.at, sent.summary.to_lowercase());
-    let is_restored = truth.has_restore_in(truth.scenario.begin..now);
+    // A restored store is up to date again once it has recorded a run.
+    let mut recorded = truth
+        .runs
+        .iter()
+        .filter(|run| run.is_recorded && run.by == Starter::Cron);
+    let recorded_at = recorded
+        .rfind(|run| run.life.end < now)
+        .map_or(0, |run| run.life.end);
+    let is_restored = truth.has_restore_in(recorded_at..now);
     // A store without a history knows only of the job's own runs.
     let is_known = |run: &&Run| truth.scenario.has_history || run.by != Starter::OtherCommand;
     let last_run = truth
@@ -132,28 +140,32 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let is_undeclared = truth
         .edits()
         .any(|at| at < now && truth.has_undeclared_edit(at + MINUTE));
-    // Not in the manual of 0.2.3: the new times of an overdue job count from its last success.
-    let was_overdue_at_edit = truth.edits().any(|at| {
-        let is_earlier_gap =
-            |it: &&Notification| it.event == "missed" && (at..now).contains(&it.at);
-        at < now
-            && truth.has_open_due_time(at - 1)
-            && !truth.notifications.iter().any(is_earlier_gap)
-    });
-    let may_be_unknown = is_restored || is_undeclared || was_overdue_at_edit;
-    if sent.event == "missed" && !has_lost_one && !may_be_unknown {
-        return Some("a due time with a success is called missed");
+    // upgrading.md: for an older host, "the new times of an overdue job count from its last success".
+    let ignores_edits = truth.is_oldest_version(0) && truth.edits().any(|at| at < now);
+    // The successes that a restore has lost make one gap.
+    let gaps = truth.notifications.iter().filter(|it| it.event == "missed");
+    let last_gap = gaps.map(|it| it.at).rfind(|at| *at < now);
+    let may_be_unknown =
+        truth.has_restore_in(last_gap.unwrap_or(0)..now) || is_undeclared || ignores_edits;
+    if sent.event == "missed" && !may_be_unknown {
+        if !has_lost_one {
+            return Some("a due time with a success is called missed");
+        }
+        if let Some((stated, lost)) = stated_count(&text).zip(length_of_last_gap(truth, now))
+            && stated != lost
+        {
+            return Some("the count of missed due times is wrong");
+        }
     }
     // dblock-status(1): "Either no host has started it, or none could reach the store."
     let has_just_tried = |start: &&Start| {
         start.by == Starter::Cron
             && (now - truth.job.period / 4..now - MINUTE).contains(&start.life.start)
-            && !truth.has_outage_in(start.life.clone())
+            && !truth.log.is_cut_off(start.host, &start.life)
             && start.life.end - start.life.start > 30 * SECOND
             // A fast clock may try long before the job is due.
             && start.life.end >= start.due
-            // Not in the manual of 0.2.3: the new times of an overdue job count from its last success.
-            && !truth.has_edit_in(start.life.start..now)
+            && !ignores_edits
     };
     if sent.is_trouble()
         && text.contains("no host has tried")
@@ -164,7 +176,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     }
     // upgrading.md: 0.2.2 "takes dblock resolve for a success", which then has no start that fits it.
     let is_misled = truth.is_oldest_version(sent.host)
-        && is_restored
+        && truth.has_restore_in(0..now)
         && truth.commands("resolve").any(|it| it.at < now);
     if sent.is("MISMATCH") && sent.is_trouble() && !truth.may_have_mismatch(now) && !is_misled {
         return Some("a correct crontab has a mismatch");
@@ -175,11 +187,42 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             .iter()
             .any(|run| run.end != RunEnd::Succeeded || !run.is_recorded)
         && truth.log.lost_replies.is_empty()
-        && !is_restored
+        && !truth
+            .runs
+            .iter()
+            .any(|run| truth.is_forgotten(run.life.end, now))
     {
         return Some("a restart is made up");
     }
     advises_a_finished_run(truth, sent).then_some("a finished run is advised again")
+}
+
+/// Reads the number of due times in the message about a gap.
+fn stated_count(text: &str) -> Option<usize> {
+    let (_, times) = text.split_once("but had no success at ")?;
+    let (count, _) = times.split_once(" due times from").unwrap_or(("1", ""));
+    count.parse().ok()
+}
+
+/// Counts the due times between the last two successes that have any between them. That needs an unchanged
+/// cron expression, right clocks, and a store that knows of each success.
+fn length_of_last_gap(truth: &Truth<'_>, now: i64) -> Option<usize> {
+    let successes = Vec::from_iter(truth.successes().filter(|run| run.life.end <= now));
+    let mut gaps = successes.windows(2).map(|pair| {
+        let span = pair[0].life.end..pair[1].due;
+        let dues = truth.dues.iter().filter(|due| span.contains(&due.at));
+        (span.start, dues.count())
+    });
+    let (began, count) = gaps.rfind(|(_, count)| *count > 0)?;
+    let is_countable = !truth.job.is_interval
+        && !truth.has_edit_in(0..now)
+        && truth.clock_error(now) == 0
+        && truth.removed_at() > now
+        && successes.iter().all(|run| run.is_recorded)
+        && !truth
+            .commands("resolve")
+            .any(|it| (began..=now).contains(&it.at));
+    is_countable.then_some(count)
 }
 
 fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {

@@ -149,13 +149,14 @@ impl<'a> Truth<'a> {
     /// Returns whether the store expects a due time. schedules.md: dblock "learns of a job when a host first
     /// starts it, or earlier if you run dblock crontab --install or --declare".
     pub(super) fn is_expected(&self, due: &DueTime, now: i64) -> bool {
-        let is_in_outage = |life: &Range<i64>| {
-            let mut outages = self.log.outages.iter();
+        let is_in_outage = |Start { host, life, .. }: &Start| {
+            let mut outages = self.log.outages_of(*host);
             outages.any(|it| it.start <= life.start && life.end <= it.end)
         };
-        let starts = self.starts.iter().filter(|it| {
-            it.by != Starter::OtherCommand && it.due <= due.at && !is_in_outage(&it.life)
-        });
+        let starts = self
+            .starts
+            .iter()
+            .filter(|it| it.by != Starter::OtherCommand && it.due <= due.at && !is_in_outage(it));
         let declarations = self.commands("crontab").filter(|it| it.at < due.at);
         let mut moments = starts
             .map(|it| it.life.start)
@@ -316,7 +317,7 @@ impl<'a> Truth<'a> {
     pub(super) fn may_have_mismatch(&self, now: i64) -> bool {
         let is_known = |start: &Start| {
             let began = start.life.start;
-            !self.is_forgotten(began, now) && !self.has_outage_in(began..began + 1)
+            !self.is_forgotten(began, now) && !self.log.is_cut_off(start.host, &(began..began + 1))
         };
         let has_start = |due: &DueTime| {
             let mut starts = self.starts.iter();
@@ -378,11 +379,6 @@ impl<'a> Truth<'a> {
         let Some(restore) = restores.find(|it| (it.start..=it.end).contains(&run.life.end)) else {
             return false;
         };
-        // Not in the manual of 0.2.3: the new times of an overdue job count from its last success, even those
-        // that lie before the edit. One of them may then look missed since the restore.
-        if self.has_edit_in(run.life.end..now) {
-            return false;
-        }
         // Not in the manual of 0.2.3: under a new URL, only the last success in the backup shows that the
         // store is the same, so the host has to have seen that one too, and to look before `resolve` replaces it.
         let has_new_url = self.scenario.gets_new_url_in(restore.end..restore.end + 1);
@@ -405,6 +401,12 @@ impl<'a> Truth<'a> {
         };
         self.remembers(host, could_note_from..restore.end, now)
             && (!has_new_url || (self.remembers(host, in_backup..replaced, now) && !is_replaced))
+    }
+
+    /// Returns the time of the first alert round after a moment.
+    pub(super) fn next_round(&self, after: i64) -> i64 {
+        let mut rounds = self.log.rounds.iter().map(|round| round.at);
+        rounds.find(|at| *at > after).unwrap_or(NEVER)
     }
 
     /// Returns the time of a host's first alert round from a moment on.

@@ -36,7 +36,13 @@ impl Player<'_> {
             | Event::Flaps { .. }
             | Event::NextRunTakes { .. }
             | Event::NextRunHangs { .. }
+            | Event::BrokenRelease { .. }
+            | Event::GrowsSlower { .. }
             | Event::CannotBeExecuted { .. } => {}
+            Event::LockedOut { length, .. } => {
+                self.log.lockouts.push(now..now + length);
+                self.plan(now + length, Happening::Repair);
+            }
             Event::HostsOff {
                 which,
                 how,

@@ -78,6 +78,12 @@ impl Player<'_> {
                 Event::CannotBeExecuted { length, .. } if lasts(length) && run.host == 0 => {
                     return Fate::CannotBeExecuted;
                 }
+                Event::BrokenRelease { length, .. } if lasts(length) && run.host == 0 => status = 3,
+                Event::GrowsSlower { length, .. } => {
+                    let is_earlier = |it: &&Run| it.job == run.job && it.life.start >= *at;
+                    let earlier = self.log.runs.iter().filter(is_earlier);
+                    after = earlier.fold(job.length * 2, |it, _| length.min(it * 2));
+                }
                 Event::NextRunTakes { length, .. } if self.spent_events.insert(place) => {
                     after = length
                 }

@@ -29,9 +29,10 @@ pub(super) use self::crontabs::play_story;
 use self::state::{Backup, Launch, Process};
 use super::cron;
 use super::log::{Command, Log, Starter};
-use super::scenario::{Event, Job, Scenario, Version, host_name, words, zone};
+use super::scenario::{Event, Job, Lockout, Scenario, Version, host_name, words, zone};
 use crate::commands::simulated::execute;
 use crate::lock::Now;
+use crate::store::StoreError;
 use crate::store::simulated::{Connection, Database, route_to};
 use crate::system::simulated::{SimulatedHost, enter};
 
@@ -226,6 +227,12 @@ impl<'a> Player<'a> {
         self.unreachable_until.max(self.read_only_until)
     }
 
+    /// Returns when a host can use the store again.
+    fn store_back_for(&self, host: usize) -> i64 {
+        let lockout = self.scenario.lockout(host, self.now);
+        self.store_back_at().max(lockout.map_or(0, |(_, end)| end))
+    }
+
     fn is_up(&self, host: usize) -> bool {
         let mut downtimes = self.log.downtimes.iter();
         !downtimes.any(|it| it.host == host && it.life.contains(&self.now))
@@ -244,10 +251,16 @@ impl<'a> Player<'a> {
         simulated.now = self.now;
         simulated.has_terminal = has_terminal;
         enter(Some(self.hosts[host].clone()));
-        route_to(Some(Connection::new(
+        let mut connection = Connection::new(
             self.database.clone(),
             unknown_slots(self.scenario.hosts[host]),
-        )));
+        );
+        let lockout = self.scenario.lockout(host, self.now);
+        connection.refusal = lockout.map(|(how, _)| match how {
+            Lockout::WrongPassword => StoreError::Denied("access denied".to_owned()),
+            Lockout::CutOff => StoreError::Unreachable("cannot connect".to_owned()),
+        });
+        route_to(Some(connection));
     }
 
     fn take_printed(&self, host: usize) -> Vec<String> {

@@ -55,8 +55,9 @@ impl Player<'_> {
 
     pub(super) fn monitor(&mut self) {
         // A line retries for a minute, and its time cannot pass while that of the others stands still.
-        let back_at = self.store_back_at();
-        if (self.now + 1..self.now + 70 * SECOND).contains(&back_at) {
+        let is_soon = |at: &i64| (self.now + 1..self.now + 70 * SECOND).contains(at);
+        let mut ends = (0..self.hosts.len()).map(|host| self.store_back_for(host));
+        if let Some(back_at) = ends.find(is_soon) {
             return self.plan(back_at + 2 * SECOND, Happening::Monitoring);
         }
         let count = self.hosts.len();
@@ -114,7 +115,10 @@ impl Player<'_> {
             .any(|it| it.contains(&at));
         self.hosts[host].borrow_mut().delivered = does_recipient_work.then(Vec::new);
         self.run_line(host, Sender::Alert, "dblock alert --command /opt/notify.sh");
-        if does_recipient_work && at >= self.store_back_at() {
+        let cannot_read = at < self.unreachable_until || self.scenario.lockout(host, at).is_some();
+        if does_recipient_work && cannot_read {
+            self.log.failed_rounds.push(Round { at, host });
+        } else if does_recipient_work && at >= self.store_back_at() {
             self.log.rounds.push(Round { at, host });
         }
         if self.scenario.hosts[host] == Version::V0_2_2 {

@@ -172,7 +172,8 @@ impl Player<'_> {
             }
         }
         // To save time, most of the retries that an outage would refuse are left out.
-        let next_try = Tick::from_boot(millis(self.store_back_at().min(self.now + 2 * MINUTE)));
+        let back_at = self.store_back_for(process.host);
+        let next_try = Tick::from_boot(millis(back_at.min(self.now + 2 * MINUTE)));
         let is_failing = machine.outage(now).is_some();
         let until = machine
             .wake_at()

@@ -1,0 +1,99 @@
+//! Warns of due times that count as done, although the job has had no run for them: an earlier run was
+//! still going, or another command has succeeded under its key. No other command calls these missed.
+
+use std::time::Duration;
+
+use super::incident::REMINDER;
+use super::notification::{KeyUpdate, Notification, Problem};
+use crate::health::{Diagnosis, Facts, REMEMBERED, Trouble, is_recent};
+use crate::lock::{Ends, Entry, Query};
+use crate::masking::shown_command;
+use crate::output::sentences::missed_times;
+use crate::records::LedgerEntry;
+use crate::system::moment::StoreTime;
+
+/// How many entries of a key's history are searched for a success of the job itself.
+const RUNS_MAX: u32 = 1000;
+
+/// The due times of a daily job are this far apart when the clocks go forward.
+const SHORTEST_DAY: Duration = REMINDER.saturating_sub(Duration::from_secs(3600));
+
+pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>) {
+    if facts.schedule.is_none() {
+        return update.entry.set_last_unserved(None);
+    }
+    let entry = &update.entry;
+    let found =
+        settled_by_other_command(facts, entry).or_else(|| skipped_by_long_run(facts, entry));
+    if let Some((due, diagnosis)) = found {
+        update.entry.set_last_unserved(Some(due));
+        let notification = Notification::Missed(Problem::new(diagnosis));
+        update.notifications.push(notification);
+    }
+}
+
+/// Returns the query for the runs that show whether another command hides a lost due time, if one may.
+pub(super) fn runs_to_read(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Query> {
+    let from = unexplained_since(facts, entry)?;
+    Some(Query {
+        since: Some(facts.schedule?.job.now.since(from)),
+        limit: RUNS_MAX,
+        ..Query::last(facts.key, Ends::All)
+    })
+}
+
+/// Returns the moment after which due times have had only successes without `--every`, if a warning about
+/// them would be the first in a day.
+fn unexplained_since(facts: Facts<'_>, entry: &LedgerEntry) -> Option<StoreTime> {
+    let (schedule, sent) = (facts.schedule?, entry.last_unserved().unwrap_or_default());
+    let from = schedule.accounted_until()?.max(sent);
+    let last = schedule.settled_after(from)?.last;
+    (last.since(sent) >= SHORTEST_DAY && is_recent(last, schedule)).then_some(from)
+}
+
+fn settled_by_other_command(
+    facts: Facts<'_>,
+    entry: &LedgerEntry,
+) -> Option<(StoreTime, Diagnosis)> {
+    let (schedule, runs) = (facts.schedule?, &facts.past.since_scheduled_success);
+    let job = &schedule.job;
+    let is_unscheduled = |run: &&Entry| run.grant.token > job.records.last_ended();
+    let last_success = runs.iter().rfind(|run| run.succeeded());
+    let other = &last_success.filter(is_unscheduled)?.claimant;
+    let mut leases = facts.rows.iter().filter(|row| row.is_running());
+    if leases.any(|row| !job.is_other_command(&row.claimant)) {
+        return None;
+    }
+    // Before the oldest entry that was read, the job may have succeeded too.
+    let oldest = runs.first().filter(|_| runs.len() == RUNS_MAX as usize);
+    let served = runs.iter().rfind(|run| job.is_served_by(run)).or(oldest);
+    let served_at = served.and_then(Entry::end_time).unwrap_or_default();
+    let missed = schedule.settled_after(unexplained_since(facts, entry)?.max(served_at))?;
+    let headline = format!(
+        "the job itself had no success {}; another command has succeeded under its key: {}",
+        missed_times(missed, facts.now),
+        shown_command(&other.command)
+    );
+    let step = "unless that command has done its work, check why the job does not run";
+    let diagnosis = Diagnosis::new(Trouble::Missed, &headline, step);
+    job.is_other_command(other)
+        .then_some((missed.last, diagnosis))
+}
+
+fn skipped_by_long_run(facts: Facts<'_>, entry: &LedgerEntry) -> Option<(StoreTime, Diagnosis)> {
+    let schedule = facts.schedule?;
+    let due = schedule.skipped_due_time(!facts.is_held() && facts.waiters.is_empty())?;
+    let sent = entry.last_unserved().unwrap_or_default();
+    if due.since(sent) < REMEMBERED || !is_recent(due, schedule) {
+        return None;
+    }
+    let headline = format!(
+        "it had no run for {}, because the run before was still going until {}. \
+         This is said at most once a week",
+        facts.time(due),
+        facts.time(schedule.overrun()?.ended)
+    );
+    let step = "make the job faster, or start it less often; if it may take that long, give its line \
+                a --timeout that says so";
+    Some((due, Diagnosis::new(Trouble::Missed, &headline, step)))
+}

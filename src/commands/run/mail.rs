@@ -1,0 +1,58 @@
+//! Limits what cron mails about a scheduled job while this host cannot use the store, or cannot start the
+//! job's program. The host says so once, and again each day.
+
+use crate::commands::daily_mail::{DailyMail, MailRole, REMARK};
+use crate::commands::refusal::Refused;
+use crate::job::outcome::Outcome;
+use crate::lease::acquire::Refusal;
+use crate::lock::Key;
+use crate::schedule::Due;
+use crate::store::Endpoint;
+
+pub(super) struct RunMail {
+    store: DailyMail,
+    /// A start that finds the job done shows nothing about the program, so this has a file of its own.
+    program: DailyMail,
+}
+
+impl RunMail {
+    pub(super) fn of(key: &Key, store: &dyn Endpoint, host: &str) -> Self {
+        Self {
+            store: DailyMail::of_key("dblock-outage", key, store, host),
+            program: DailyMail::of_key("dblock-not-started", key, store, host),
+        }
+    }
+
+    /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.
+    pub(super) fn role_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailRole> {
+        let due = due?;
+        match refusal {
+            Refusal::Failed(_) => return self.store.role_of(due.started, due.period()),
+            // A shutdown in the middle of an outage does not show that it is over.
+            Refusal::Interrupted(_) => {}
+            _ => self.store.reset(),
+        }
+        None
+    }
+
+    /// Notes a start that has had the lock. Call this after the release, because a disk that hangs must
+    /// not hold up the renewals.
+    pub(super) fn role_after(&self, outcome: &Outcome, due: Option<&Due>) -> Option<MailRole> {
+        let due = due?;
+        self.store.reset();
+        if let Outcome::NotStarted(_) = outcome {
+            return self.program.role_of(due.started, due.period());
+        }
+        self.program.reset();
+        None
+    }
+}
+
+impl MailRole {
+    pub(super) fn apply_to(self, refused: &mut Refused) {
+        match self {
+            Self::Reports => refused.add_remark(REMARK),
+            Self::StaysSilent => refused.is_repeated = true,
+        }
+    }
+}

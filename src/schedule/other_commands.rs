@@ -1,0 +1,56 @@
+//! Finds the due times that only another command under the job's key has settled.
+//!
+//! Any success counts for the job, because it may be a rerun by hand. Only the history has its command.
+
+use super::decision::job::ScheduledJob;
+use super::state::ScheduleState;
+use crate::lock::{Claimant, Entry};
+use crate::records::journal::Missed;
+use crate::system::moment::StoreTime;
+
+impl ScheduledJob {
+    /// Returns whether a command is known to differ from the one that the scheduler starts.
+    pub(crate) fn is_other_command(&self, who: &Claimant) -> bool {
+        let last_run = self.records.last_run();
+        last_run.is_some_and(|run| !run.job.is_command_of(who))
+    }
+
+    /// Returns whether an entry of the history is a success of the job itself, or a resolution.
+    pub(crate) fn is_served_by(&self, entry: &Entry) -> bool {
+        // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
+        let may_be_job =
+            entry.grant.owner.predates_grace() || !self.is_other_command(&entry.claimant);
+        (entry.succeeded() && may_be_job) || entry.why_resolved().is_some()
+    }
+}
+
+impl ScheduleState {
+    /// Returns the moment up to which scheduled runs, gaps, edits and maintenance account for all due times.
+    /// Returns `None` unless a success has settled the job last.
+    pub(crate) fn accounted_until(&self) -> Option<StoreTime> {
+        let records = &self.job.records;
+        if records.last_success.is_none() || records.resolution.is_some() {
+            return None;
+        }
+        let own_success = match records.last_scheduled_success() {
+            Some(due) => due + records.last_duration().unwrap_or_default(),
+            None => records.last_run()?.due.just_before(),
+        };
+        let moments = [
+            Some(own_success.taken_as_store_time()),
+            self.overrun().map(|overrun| overrun.ended),
+            self.missed().map(|gap| gap.last),
+            records.declared_since(),
+            self.end_of_maintenance(),
+        ];
+        moments.into_iter().flatten().max()
+    }
+
+    /// Returns the due times after a `moment` that would be overdue without the last success.
+    pub(crate) fn settled_after(&self, moment: StoreTime) -> Option<Missed> {
+        let job = &self.job;
+        let first = job.next_due(moment);
+        let end = job.since().min(job.now - job.grace(first));
+        Missed::until(first, end, &job.every())
+    }
+}

@@ -1,0 +1,111 @@
+//! What has to happen. The other files judge what dblock did, and would be content with any report.
+
+use super::truth::{TTL, Truth, is_known_success};
+use super::verdict::Verdict;
+use crate::simulation::fleet::cron::DueTime;
+use crate::simulation::fleet::log::{Log, Run, RunEnd, Severity, Start, Starter, overlap};
+use crate::simulation::fleet::scenario::{Event, Scenario, host_name};
+use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
+
+pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+    for run in &truth.runs {
+        let mut starts = truth.starts.iter();
+        if let Some(standby) = starts.find(|it| has_failed_to_take_over(truth, run, it)) {
+            let kind = "a healthy standby does not take over";
+            verdict.add((1, kind), standby.life.end, host_name(standby.host));
+        }
+    }
+    for due in &truth.dues {
+        if let Some(kind) = unreported_substitute(truth, due) {
+            verdict.add((1, kind), due.at, &truth.job.key);
+        }
+    }
+}
+
+/// jobs.md has the table of the cases in which another host runs the job again.
+fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> bool {
+    let (job, ended) = (truth.job, run.life.end);
+    let is_standby = standby.by == Starter::Cron
+        && standby.due == run.due
+        && standby.life.contains(&ended)
+        && standby.status.is_some();
+    if !is_standby || standby.has_run || run.end == RunEnd::Succeeded {
+        return false;
+    }
+    let span = run.life.start..standby.life.end;
+    let is_followed = |it: &&Run| it.start != run.start && span.contains(&it.life.start);
+    // The lease has to expire, and a host outside the queue looks every half minute.
+    let has_time = ended + TTL + MINUTE < run.due + job.wait.unwrap_or(job.period / 2);
+    let is_held_back = truth.log.is_cut_off(standby.host, &span)
+        || truth.blocks.iter().any(|it| overlap(&it.life, &span))
+        || truth.is_settled_in(run.due - job.period / 2..span.end);
+    // upgrading.md: on 0.2.2, an interruption uses up a try. A wrong clock has other due times.
+    let counts_differently = truth.is_oldest_version(0) || truth.clock_error(ended) > 0;
+    has_time
+        && has_try_left(truth, run.due, span.end)
+        && !truth.runs.iter().any(is_followed)
+        && !is_held_back
+        && !counts_differently
+}
+
+fn has_try_left(truth: &Truth<'_>, due: i64, now: i64) -> bool {
+    let has_begun = |run: &&Run| run.end != RunEnd::NotExecuted && run.life.start <= now;
+    let runs = Vec::from_iter(truth.runs_for(due).filter(has_begun));
+    let by_cron = || runs.iter().filter(|run| run.by == Starter::Cron);
+    // jobs.md: "Only the first interruption of a due time is free".
+    let free = usize::from(by_cron().any(|run| run.end == RunEnd::Interrupted));
+    match truth.job.tries {
+        Some(tries) => by_cron().count() - free < tries.into(),
+        None => runs.is_empty() || !truth.job.at_most_once,
+    }
+}
+
+/// dblock-alert(1): a due time is "missed" too if only a long run or another command has covered it.
+fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static str> {
+    let job = truth.job;
+    let covering = Vec::from_iter(truth.runs.iter().filter(|run| truth.covers(run, due)));
+    let [run] = covering[..] else { return None };
+    let length = run.life.end - run.life.start;
+    let (kind, quiet_time, visible) = if run.by == Starter::OtherCommand {
+        let from = run.life.end.max(due.at + due.grace + job.length + MINUTE);
+        let is_comparable = truth.scenario.has_history && !job.is_interval;
+        is_comparable.then_some(("another command hides a lost run", DAY, from..due.next))?
+    } else {
+        let is_expected = job.period < HOUR || job.timeout.is_some() || job.grace >= Some(length);
+        let is_skipped = run.life.contains(&due.at) && truth.runs_for(due.at).next().is_none();
+        let from = run.life.end.max(due.next + MINUTE);
+        let visible = from..from + job.period;
+        (is_skipped && !is_expected).then_some(("a long run hides a lost run", 7 * DAY, visible))?
+    };
+    let span = due.at - job.period..visible.end;
+    let is_explained = truth.has_maintenance_in(span.clone())
+        || truth.has_restore_in(span.clone())
+        || truth.has_edit_in(span.clone())
+        || truth.removed_at() < span.end
+        || truth.clock_error(span.end) > 0
+        || truth.resolved_at(due).is_some();
+    let has_looked = truth.log.rounds.iter().any(|it| visible.contains(&it.at));
+    let mut warnings = truth.notifications.iter().filter(|it| it.event == "missed");
+    let is_sent = warnings.any(|it| (due.at - quiet_time..visible.end).contains(&it.at));
+    (is_known_success(run) && has_looked && !is_explained && !is_sent).then_some(kind)
+}
+
+/// dblock-alert(1): each host reports an outage, as critical unless it is within announced maintenance.
+pub(super) fn check_outages(scenario: &Scenario, log: &Log, verdict: &mut Verdict) {
+    for round in &log.failed_rounds {
+        let mut sent = log.notifications.iter().filter(|it| it.at <= round.at);
+        let last = sent.rfind(|it| it.host == round.host && it.key.is_none());
+        let by_slow_clock = round.at - scenario.clock_lead(round.at).abs();
+        let may_be_planned = scenario.events.iter().any(|(at, event)| {
+            matches!(event, Event::Block { length, is_announced: true, .. } if at + length > by_slow_clock)
+        });
+        let kind = match last.filter(|it| it.event == "store-down") {
+            None => "an outage has no store-down",
+            Some(it) if it.severity < Severity::Critical && !may_be_planned => {
+                "an outage outside of maintenance is not critical"
+            }
+            Some(_) => continue,
+        };
+        verdict.add((3, kind), round.at, host_name(round.host));
+    }
+}
