@@ -1,4 +1,4 @@
-//! What is sent to a recipient. `views/alert.rs` has the words.
+//! What is sent to a recipient. `views/alert/mod.rs` has the words.
 
 use crate::health::{AlertSeverity, Diagnosis, Success, Trouble};
 use crate::lock::Key;

@@ -1,7 +1,7 @@
 //! What is wrong with a key, how grave it is, and what to do about it. Pure: the commands read the
 //! facts from the store and the time from the clock, and `views/` shows the results.
 //!
-//! A new diagnosis needs a variant and its row in `trouble.rs`, and a rule in `rules.rs`.
+//! A new diagnosis needs a variant and its row in `trouble.rs`, and a rule in `rules/mod.rs`.
 
 mod check;
 mod deadlock;

@@ -28,8 +28,8 @@ use crate::support::{PASSWORD, cleanup};
 /// The hour in UTC at which the tests began.
 static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second() / 3600 % 24);
 
-const PAGE: &str = include_str!("../../docs/recipes.md");
-const SETUP: &str = include_str!("../../docs/setup.md");
+const PAGE: &str = include_str!("../../../docs/recipes.md");
+const SETUP: &str = include_str!("../../../docs/setup.md");
 
 /// Returns the blocks of code in a text, each with its language.
 fn blocks(text: &str) -> Vec<(&str, &str)> {
@@ -63,7 +63,7 @@ fn cron_command(crontab: &str) -> String {
 
 /// Returns the command of the crontab entry that the manual and the help show first.
 pub(crate) fn standard_entry() -> String {
-    let page = include_str!("../../docs/schedules.md");
+    let page = include_str!("../../../docs/schedules.md");
     cron_command(recipe_in(page, "The standard entry")[0])
 }
 
@@ -296,8 +296,8 @@ fn a_systemd_timer() {
         panic!("two units are expected");
     };
     let packaged = [
-        include_str!("../../packaging/examples/report.service"),
-        include_str!("../../packaging/examples/report.timer"),
+        include_str!("../../../packaging/examples/report.service"),
+        include_str!("../../../packaging/examples/report.timer"),
     ];
     assert_eq!([service, timer], packaged.map(str::trim_end));
     let start = service
@@ -662,7 +662,7 @@ fn a_job_that_each_host_runs_for_itself() {
 
 #[test]
 fn an_account_that_can_only_look() {
-    let grants = recipe_in(include_str!("../../SECURITY.md"), "At a glance");
+    let grants = recipe_in(include_str!("../../../SECURITY.md"), "At a glance");
     let statements = |sql: &str, viewer: &str| {
         let sql = sql
             .replace("viewer", viewer)

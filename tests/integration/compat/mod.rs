@@ -1,7 +1,7 @@
 //! Released versions beside this one, on every store that both have.
 //!
 //! `tests/compat` builds the releases and runs these tests. A new release needs its
-//! commit there and in `corpus.rs`, and a module here.
+//! commit there and in `corpus/mod.rs`, and a module here.
 
 mod corpus;
 mod cross;

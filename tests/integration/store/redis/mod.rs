@@ -319,7 +319,7 @@ fn waiters_are_woken_in_the_order_of_their_arrival() {
 #[test]
 fn an_account_with_few_rights_is_enough() {
     let server = Redis::start(&[]);
-    let page = include_str!("../../../docs/stores.md");
+    let page = include_str!("../../../../docs/stores.md");
     let rights = page.lines().find(|line| line.starts_with("ACL SETUSER"));
     let rights = rights.expect("the page has the command");
     let () = server.ask(&rights.replace("PASSWORD", PASSWORD));

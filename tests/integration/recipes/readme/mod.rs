@@ -8,7 +8,7 @@ use super::{Host, blocks, cron_command};
 use crate::support::PASSWORD;
 use crate::support::server::Server;
 
-const README: &str = include_str!("../../../README.md");
+const README: &str = include_str!("../../../../README.md");
 
 fn blocks_in(language: &str) -> Vec<&'static str> {
     let all = blocks(README).into_iter();
