@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::inhibit::maintenance;
 use super::legacy;
 use super::memory::Causes;
-use super::notification::Problem;
-use crate::health::{AlertSeverity, Alerting, Facts, Overview, Trouble};
+use super::notification::Alert;
+use crate::health::{AlertSeverity, Alerting, DiagnosisKind, Facts, Overview};
 use crate::lock::{Holder, Key, State};
 use crate::schedule::is_usual;
 
@@ -17,12 +17,12 @@ const TAKEOVER: Duration = Duration::from_secs(60);
 
 pub(super) enum KeyCondition {
     /// The key has trouble that is worth an alert.
-    Firing(Problem),
+    Firing(Alert),
     /// The key only looks troubled, because the store has lost a success. A warning.
-    Restored(Problem),
+    Restored(Alert),
     /// The job is overdue because of maintenance. That is critical only if its last run has failed
     /// or was interrupted.
-    Paused(Problem),
+    Paused(Alert),
     /// The job is not well, but may yet be without anybody's help. No incident begins or ends.
     Undecided,
     /// The last run has succeeded, and the next one is in progress.
@@ -41,9 +41,9 @@ impl KeyCondition {
         };
         let kind = diagnosis.kind;
         if let Some(restore) = causes.restore.filter(|it| it.inhibits(kind, facts)) {
-            return Self::Restored(Problem {
+            return Self::Restored(Alert {
                 restore_noticed: Some(restore.noticed),
-                ..Problem::new(restore.diagnosis(kind, facts))
+                ..Alert::new(restore.diagnosis(kind, facts))
             });
         }
         let may_recover = facts
@@ -52,36 +52,36 @@ impl KeyCondition {
         // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
         let may_run_again = facts.host_of_only_run().is_none();
         let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
-        if kind == Trouble::Failing && may_run_again && (may_recover || may_be_taken_over) {
+        if kind == DiagnosisKind::Failing && may_run_again && (may_recover || may_be_taken_over) {
             return Self::Undecided;
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
-            let mut problem = Problem::planned(planned);
+            let mut alert = Alert::planned(planned);
             // A backup may have the lease of a run that went on to succeed.
-            if (causes.restore).is_some_and(|it| it.inhibits(Trouble::HostDied, facts)) {
-                return Self::Paused(problem);
+            if (causes.restore).is_some_and(|it| it.inhibits(DiagnosisKind::HostDied, facts)) {
+                return Self::Paused(alert);
             }
             // The block hides the diagnosis of a run that has ended badly before or during the block.
-            problem.diagnosis.headline += if facts.has_dead_run() {
+            alert.diagnosis.headline += if facts.has_dead_run() {
                 ", and its last run was interrupted"
             } else if facts.has_failed() {
                 ", and its last run has failed"
             } else {
-                return Self::Paused(problem);
+                return Self::Paused(alert);
             };
-            problem.severity = AlertSeverity::Critical;
-            return Self::Paused(problem);
+            alert.severity = AlertSeverity::Critical;
+            return Self::Paused(alert);
         }
         let mut restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
             Some(outage) => outage.restate(diagnosis, facts),
             None => diagnosis.clone(),
         };
-        restated.is_warning |= kind == Trouble::Stuck
+        restated.is_warning |= kind == DiagnosisKind::Stuck
             && (causes.restore).is_some_and(|it| it.has_taken_grace_of_stuck_run(facts));
-        Self::Firing(Problem {
+        Self::Firing(Alert {
             output: overview.output_for(key, diagnosis).cloned(),
-            ..Problem::new(restated)
+            ..Alert::new(restated)
         })
     }
 
@@ -153,7 +153,7 @@ fn is_running_service(facts: Facts<'_>) -> bool {
     facts.schedule.is_none() && facts.oldest_row(Holder::is_running).is_some_and(has_lasted)
 }
 
-fn is_worth_an_alert(kind: Trouble, facts: Facts<'_>) -> bool {
+fn is_worth_an_alert(kind: DiagnosisKind, facts: Facts<'_>) -> bool {
     match kind.policy().alerting {
         Alerting::Always => true,
         Alerting::IfOverdue => facts.is_overdue(),

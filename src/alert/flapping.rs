@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::health::{Facts, Trouble};
+use crate::health::{DiagnosisKind, Facts};
 use crate::output::text::rough;
 use crate::records::LedgerEntry;
 use crate::system::moment::StoreTime;
@@ -41,7 +41,7 @@ pub(super) fn is_stable(entry: &LedgerEntry, now: StoreTime) -> bool {
 
 /// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any diagnosis
 /// has been sent twice, those that the recipient knows are no change for [`MEMORY`].
-pub(super) fn alternates(entry: &LedgerEntry, kind: Trouble, now: StoreTime) -> bool {
+pub(super) fn alternates(entry: &LedgerEntry, kind: DiagnosisKind, now: StoreTime) -> bool {
     entry.has_repeated_a_kind()
         && entry.has_sent(kind.name())
         && now.since(entry.sent_at()) < MEMORY

@@ -7,9 +7,9 @@ use super::flapping::{self, MEMORY, STABLE_MIN};
 use super::inhibit::maintenance;
 use super::legacy;
 use super::memory::Causes;
-use super::notification::{Notification, Problem};
+use super::notification::{Alert, Notification};
 use super::sent::Sent;
-use crate::health::{AlertSeverity, Alerting, Diagnosis, Facts, Trouble};
+use crate::health::{AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts};
 use crate::records::{LedgerEntry, SentAs};
 use crate::system::moment::StoreTime;
 
@@ -31,23 +31,23 @@ impl Incident<'_> {
     pub(super) fn advance(&mut self, condition: KeyCondition, has_new_gap: bool) {
         match condition {
             KeyCondition::Undecided => {}
-            KeyCondition::Firing(problem) => self.follow_trouble(problem),
-            KeyCondition::Restored(problem) => self.follow_restore(problem),
-            KeyCondition::Paused(problem) => self.follow_maintenance(problem),
+            KeyCondition::Firing(alert) => self.follow_trouble(alert),
+            KeyCondition::Restored(alert) => self.follow_restore(alert),
+            KeyCondition::Paused(alert) => self.follow_maintenance(alert),
             KeyCondition::Running => self.follow_recovery(true, has_new_gap),
             KeyCondition::Well => self.follow_recovery(false, has_new_gap),
         }
     }
 
     /// Trouble is sent when it begins, gets worse or changes its kind.
-    fn follow_trouble(&mut self, mut new: Problem) {
+    fn follow_trouble(&mut self, mut new: Alert) {
         let sent = Sent::of(&self.entry);
         // Not after a restore: the ledger may then have an incident that has long ended.
         legacy::keep_critical(sent, &mut new);
         self.note_trouble(&mut new);
         let was_warning = matches!(
             sent,
-            Sent::Warning(_) | Sent::Restore(_) | Sent::Firing(Some(Trouble::Mismatch))
+            Sent::Warning(_) | Sent::Restore(_) | Sent::Firing(Some(DiagnosisKind::Mismatch))
         );
         let is_worse = Some(new.severity) > sent.severity();
         let has_changed = self.is_other_kind(&new)
@@ -60,7 +60,7 @@ impl Incident<'_> {
     }
 
     /// A restore is sent once, whichever diagnoses it causes.
-    fn follow_restore(&mut self, mut new: Problem) {
+    fn follow_restore(&mut self, mut new: Alert) {
         self.note_trouble(&mut new);
         let is_known = matches!(Sent::of(&self.entry), Sent::Restore(_))
             || legacy::may_have_sent_restore(&self.entry, &new);
@@ -72,7 +72,7 @@ impl Incident<'_> {
     }
 
     /// Maintenance gets no reminders, and does not count as flapping. But it hides no failure.
-    fn follow_maintenance(&mut self, new: Problem) {
+    fn follow_maintenance(&mut self, new: Alert) {
         let sent = Sent::of(&self.entry);
         if new.is_critical() {
             if !sent.is_critical() {
@@ -80,11 +80,11 @@ impl Incident<'_> {
             }
             return;
         }
-        let is_blocked = new.kind() == Trouble::Blocked;
+        let is_blocked = new.kind() == DiagnosisKind::Blocked;
         let is_news = match sent {
             Sent::Nothing => true,
             Sent::Maintenance(kind) => {
-                kind == Some(Trouble::Blocked) && !is_blocked && self.is_next_run_far_off()
+                kind == Some(DiagnosisKind::Blocked) && !is_blocked && self.is_next_run_far_off()
             }
             Sent::Restore(_) | Sent::Warning(_) | Sent::Firing(_) => {
                 is_blocked && self.is_other_kind(&new)
@@ -100,7 +100,9 @@ impl Incident<'_> {
     fn follow_recovery(&mut self, is_running: bool, has_new_gap: bool) {
         let sent = Sent::of(&self.entry);
         // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
-        let is_merely_due = sent.kind().is_some_and(|kind| kind != Trouble::Mismatch)
+        let is_merely_due = sent
+            .kind()
+            .is_some_and(|kind| kind != DiagnosisKind::Mismatch)
             && self.facts.is_due()
             && !self.is_closed();
         let awaits_success = (is_running || is_merely_due) && !self.has_succeeded_since();
@@ -130,15 +132,15 @@ impl Incident<'_> {
             || self.entry.unconfirmed().is_some()
     }
 
-    fn note_trouble(&mut self, problem: &mut Problem) {
+    fn note_trouble(&mut self, alert: &mut Alert) {
         flapping::note_trouble(&mut self.entry, self.facts, self.now);
         if flapping::is_flapping(&self.entry) {
-            problem.diagnosis.headline += &format!("; {}", flapping::describe(&self.entry));
+            alert.diagnosis.headline += &format!("; {}", flapping::describe(&self.entry));
         }
     }
 
     /// LATE never counts as another kind, because a job in trouble is late during each retry.
-    fn is_other_kind(&self, new: &Problem) -> bool {
+    fn is_other_kind(&self, new: &Alert) -> bool {
         let sent = Sent::of(&self.entry);
         sent.kind() != Some(new.kind())
             && new.kind().policy().alerting != Alerting::IfOverdue
@@ -172,40 +174,40 @@ impl Incident<'_> {
         (at >= self.entry.sent_at()).then_some(by_whom)
     }
 
-    fn notify(&mut self, problem: Problem) {
-        if self.entry.has_sent(problem.kind().name()) {
+    fn notify(&mut self, alert: Alert) {
+        if self.entry.has_sent(alert.kind().name()) {
             self.entry.note_repeated_kind();
         }
-        self.send(Notification::Trouble, problem);
+        self.send(Notification::Trouble, alert);
     }
 
-    fn remind_if_due(&mut self, problem: Problem) {
+    fn remind_if_due(&mut self, alert: Alert) {
         if self.now.since(self.entry.sent_at()) >= REMINDER {
-            self.send(Notification::Reminder, problem);
+            self.send(Notification::Reminder, alert);
         }
     }
 
     /// Sends maintenance. The ledger records maintenance even if the notification warns of a restore,
     /// so that no host announces the block again.
-    fn announce(&mut self, problem: Problem) {
-        self.record(&problem);
-        let problem = maintenance::with_restore(problem, self.causes.restore, self.facts);
-        self.notifications.push(Notification::Trouble(problem));
+    fn announce(&mut self, alert: Alert) {
+        self.record(&alert);
+        let alert = maintenance::with_restore(alert, self.causes.restore, self.facts);
+        self.notifications.push(Notification::Trouble(alert));
     }
 
-    fn send(&mut self, notification: fn(Problem) -> Notification, mut problem: Problem) {
-        problem.command = self.facts.command(problem.kind());
-        problem.next_due = self.facts.schedule.map(|it| it.job.coming_due_time());
-        self.record(&problem);
-        self.notifications.push(notification(problem));
+    fn send(&mut self, notification: fn(Alert) -> Notification, mut alert: Alert) {
+        alert.command = self.facts.command(alert.kind());
+        alert.next_due = self.facts.schedule.map(|it| it.job.coming_due_time());
+        self.record(&alert);
+        self.notifications.push(notification(alert));
     }
 
     /// The counterpart of [`Sent::of`].
-    fn record(&mut self, problem: &Problem) {
-        let kind = problem.kind();
-        let is_maintenance = problem.severity == AlertSeverity::Info;
-        let is_warning = problem.diagnosis.is_warning && kind.policy().may_be_warning;
-        let sent_as = match problem.restore_noticed {
+    fn record(&mut self, alert: &Alert) {
+        let kind = alert.kind();
+        let is_maintenance = alert.severity == AlertSeverity::Info;
+        let is_warning = alert.diagnosis.is_warning && kind.policy().may_be_warning;
+        let sent_as = match alert.restore_noticed {
             Some(noticed) => SentAs::Restore(noticed),
             None if is_maintenance || is_warning => SentAs::Downgraded,
             None => SentAs::Usual,
@@ -233,7 +235,7 @@ impl Incident<'_> {
                 flapping::describe(&self.entry),
             );
             let headline = format!("it has been well since {since}, but {flaps}");
-            self.remind_if_due(Problem::new(
+            self.remind_if_due(Alert::new(
                 self.see_status(kind, &headline).warning_if(is_warning),
             ));
         }
@@ -249,13 +251,13 @@ impl Incident<'_> {
     /// Sends the beginning, as a warning, and the end of an incident that was over before its
     /// beginning could be delivered. Without such an incident, nothing is sent.
     fn send_unconfirmed_incident(&mut self) {
-        let Some(kind) = self.entry.unconfirmed().and_then(Trouble::named) else {
+        let Some(kind) = self.entry.unconfirmed().and_then(DiagnosisKind::named) else {
             return self.entry.set_unconfirmed(None);
         };
         let headline = "that is over, but the message about it may not have arrived";
-        self.notifications.push(Notification::Trouble(Problem {
+        self.notifications.push(Notification::Trouble(Alert {
             severity: AlertSeverity::Warning,
-            ..Problem::new(self.see_status(kind, headline))
+            ..Alert::new(self.see_status(kind, headline))
         }));
         self.entry.restart_stable_time(self.now);
         self.send_recovery(kind.to_string());
@@ -275,7 +277,7 @@ impl Incident<'_> {
         });
     }
 
-    fn see_status(&self, kind: Trouble, headline: &str) -> Diagnosis {
+    fn see_status(&self, kind: DiagnosisKind, headline: &str) -> Diagnosis {
         let command = self.facts.suggester.on_key("status", self.facts.key);
         Diagnosis::of_command(kind, headline, &command)
     }

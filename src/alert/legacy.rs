@@ -4,9 +4,9 @@
 //! differs from the recorded name. So a rule may stay silent where 0.2.1 notifies, but must not record
 //! what 0.2.1 would correct: the hosts would take turns at sending trouble and recovery.
 
-use super::notification::Problem;
+use super::notification::Alert;
 use super::sent::Sent;
-use crate::health::{AlertSeverity, Facts, Symptom, Trouble};
+use crate::health::{AlertSeverity, DiagnosisKind, Facts, Symptom};
 use crate::records::LedgerEntry;
 
 /// Version 0.2.1 calls every run STUCK that takes much longer than usual, and would contradict a
@@ -16,11 +16,11 @@ pub(super) fn is_called_stuck(facts: Facts<'_>) -> bool {
 }
 
 /// Returns the diagnosis that version 0.2.1 has to find in the ledger.
-pub(super) fn shared_kind(kind: Trouble, facts: Facts<'_>) -> Trouble {
+pub(super) fn shared_kind(kind: DiagnosisKind, facts: Facts<'_>) -> DiagnosisKind {
     if is_called_stuck(facts) {
-        Trouble::Stuck
+        DiagnosisKind::Stuck
     } else if kind.policy().symptom == Symptom::NoRun && facts.has_stopped_with_mismatch() {
-        Trouble::Mismatch
+        DiagnosisKind::Mismatch
     } else {
         kind
     }
@@ -28,13 +28,13 @@ pub(super) fn shared_kind(kind: Trouble, facts: Facts<'_>) -> Trouble {
 
 /// Once STUCK was sent about a slow run, version 0.2.1 would take back any other diagnosis.
 pub(super) fn would_contradict_change(sent: Sent, facts: Facts<'_>) -> bool {
-    sent.kind() == Some(Trouble::Stuck) && is_called_stuck(facts)
+    sent.kind() == Some(DiagnosisKind::Stuck) && is_called_stuck(facts)
 }
 
 /// Before 0.2.3, a lease loss that is recorded late counts as the latest run. Such a host would answer
 /// a recovery with FAILING again.
 pub(super) fn would_contradict_recovery(sent: Sent, facts: Facts<'_>) -> bool {
-    sent.kind() == Some(Trouble::Failing) && facts.past.earlier_view.has_failed
+    sent.kind() == Some(DiagnosisKind::Failing) && facts.past.earlier_view.has_failed
 }
 
 /// Version 0.2.2 takes a resolution for a success at that moment. So it overlooks a due time that
@@ -49,18 +49,18 @@ pub(super) fn overlooks_open_due_time(facts: Facts<'_>) -> bool {
 }
 
 /// A critical incident never becomes a warning, because version 0.2.2 would raise it again each time.
-pub(super) fn keep_critical(sent: Sent, problem: &mut Problem) {
-    if problem.diagnosis.is_warning && sent.is_critical() {
-        problem.diagnosis.is_warning = false;
-        problem.severity = AlertSeverity::Critical;
+pub(super) fn keep_critical(sent: Sent, alert: &mut Alert) {
+    if alert.diagnosis.is_warning && sent.is_critical() {
+        alert.diagnosis.is_warning = false;
+        alert.severity = AlertSeverity::Critical;
     }
 }
 
 /// Version 0.2.2 drops the mark of a restore from the ledger. So any notification since the restore
 /// was noticed counts as the warning about it, except one about a block.
-pub(super) fn may_have_sent_restore(entry: &LedgerEntry, problem: &Problem) -> bool {
-    Some(entry.sent_at()) >= problem.restore_noticed
-        && Sent::of(entry).kind() != Some(Trouble::Blocked)
+pub(super) fn may_have_sent_restore(entry: &LedgerEntry, alert: &Alert) -> bool {
+    Some(entry.sent_at()) >= alert.restore_noticed
+        && Sent::of(entry).kind() != Some(DiagnosisKind::Blocked)
 }
 
 /// The `block` and `unblock` of earlier versions leave no trace in the job's records.

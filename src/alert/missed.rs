@@ -4,9 +4,9 @@
 use super::flapping;
 use super::incident::{Incident, REMINDER};
 use super::memory::Causes;
-use super::notification::{Notification, Problem};
+use super::notification::{Alert, Notification};
 use super::sent::Sent;
-use crate::health::{Diagnosis, Trouble, describe_misses};
+use crate::health::{Diagnosis, DiagnosisKind, describe_misses};
 use crate::records::journal::Missed;
 use crate::schedule::MissKind;
 use crate::system::moment::StoreTime;
@@ -66,12 +66,12 @@ impl NewGap {
                 diagnosis.headline += ", while it was blocked";
                 incident
                     .notifications
-                    .push(Notification::Missed(Problem::planned(diagnosis)));
+                    .push(Notification::Missed(Alert::planned(diagnosis)));
             }
             MissKind::Lost if is_alone && !self.is_worth_a_message(incident) => return None,
             MissKind::Lost => {
                 diagnosis = self.with_cause(diagnosis, incident);
-                incident.entry.note_kind(Trouble::Missed.name());
+                incident.entry.note_kind(DiagnosisKind::Missed.name());
                 if !is_open {
                     incident.entry.set_sent_at(incident.now);
                     incident.entry.note_stable(self.ended);
@@ -81,7 +81,7 @@ impl NewGap {
                 }
                 incident
                     .notifications
-                    .push(Notification::Missed(Problem::new(diagnosis)));
+                    .push(Notification::Missed(Alert::new(diagnosis)));
             }
         }
         incident
@@ -95,7 +95,7 @@ impl NewGap {
         match Sent::of(entry) {
             // The recipient knows that the job does not succeed.
             sent if sent.is_critical() => false,
-            _ if !entry.has_sent(Trouble::Missed.name()) => true,
+            _ if !entry.has_sent(DiagnosisKind::Missed.name()) => true,
             Sent::Nothing => {
                 // A recipient that knows of nothing but one gap has to learn that more have followed.
                 let is_second_gap = !self.was_flapping && entry.kinds_sent() == 1;

@@ -20,7 +20,7 @@
 //! | the store was restored at another address | `lineage.rs` |
 //! | hosts of earlier versions share the recipient | `legacy.rs` |
 //!
-//! `health/` diagnoses a key. Its table in `trouble.rs` makes MISMATCH and MISSED warnings, and all
+//! `health/` diagnoses a key. Its table in `kind.rs` makes MISMATCH and MISSED warnings, and all
 //! other kinds critical, unless a diagnosis says that it is only a warning.
 //!
 //! # Adding a rule
@@ -56,7 +56,7 @@ mod update;
 pub(crate) use delivery::Effects;
 pub(crate) use memory::HostMemory;
 pub(crate) use notification::{
-    KeyUpdate, Maintenance, Notification, Problem, Report, StoreDown, StoreUp,
+    Alert, KeyUpdate, Maintenance, Notification, Report, StoreDown, StoreUp,
 };
 pub(crate) use round::{Plan, Reading, Round, StoredLedger, TOLERATED_OUTAGE};
 pub(crate) use update::severity_of;

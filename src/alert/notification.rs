@@ -1,6 +1,6 @@
 //! What is sent to a recipient. `views/alert/mod.rs` has the words.
 
-use crate::health::{AlertSeverity, Diagnosis, Success, Trouble};
+use crate::health::{AlertSeverity, Diagnosis, DiagnosisKind, Success};
 use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::schedule::ScheduleState;
@@ -48,9 +48,9 @@ pub(crate) struct StoreUp<'a> {
 #[derive(Debug)]
 pub(crate) enum Notification {
     /// The key is in trouble, or in another kind of trouble than before.
-    Trouble(Problem),
+    Trouble(Alert),
     /// Trouble has lasted for a day since it was last reported.
-    Reminder(Problem),
+    Reminder(Alert),
     Recovered {
         /// The name of the trouble that was last reported.
         from: String,
@@ -60,7 +60,7 @@ pub(crate) enum Notification {
         resolution: Option<String>,
     },
     /// The job has had new gaps of due times without a success.
-    Missed(Problem),
+    Missed(Alert),
     /// A job with limited tries was started again after an interruption. The key's state has no part
     /// in this, so the ledger does not have it.
     Restarted { problem: String },
@@ -70,7 +70,7 @@ pub(crate) enum Notification {
 
 /// A diagnosis as the recipient gets it.
 #[derive(Debug)]
-pub(crate) struct Problem {
+pub(crate) struct Alert {
     pub diagnosis: Diagnosis,
     pub severity: AlertSeverity,
     /// The last lines of the job, if they show the cause.
@@ -82,7 +82,7 @@ pub(crate) struct Problem {
     pub(super) restore_noticed: Option<StoreTime>,
 }
 
-impl Problem {
+impl Alert {
     pub(super) fn new(diagnosis: Diagnosis) -> Self {
         Self {
             severity: if diagnosis.is_warning {
@@ -98,7 +98,7 @@ impl Problem {
         }
     }
 
-    pub(super) fn kind(&self) -> Trouble {
+    pub(super) fn kind(&self) -> DiagnosisKind {
         self.diagnosis.kind
     }
 
@@ -121,8 +121,8 @@ impl Notification {
     /// Returns the diagnosis that this begins or ends, unless it is maintenance.
     pub(super) fn begins_or_ends(&self) -> Option<String> {
         match self {
-            Self::Trouble(problem) if problem.severity > AlertSeverity::Info => {
-                Some(problem.diagnosis.kind.to_string())
+            Self::Trouble(alert) if alert.severity > AlertSeverity::Info => {
+                Some(alert.diagnosis.kind.to_string())
             }
             Self::Recovered { from, .. } => Some(from.clone()),
             Self::Trouble(_)
@@ -135,9 +135,7 @@ impl Notification {
 
     pub(crate) fn severity(&self) -> AlertSeverity {
         match self {
-            Self::Trouble(problem) | Self::Reminder(problem) | Self::Missed(problem) => {
-                problem.severity
-            }
+            Self::Trouble(alert) | Self::Reminder(alert) | Self::Missed(alert) => alert.severity,
             Self::Restarted { .. } => AlertSeverity::Warning,
             Self::Recovered { .. } | Self::Suspected { .. } => AlertSeverity::Info,
         }

@@ -1,6 +1,6 @@
 //! What was last sent about a key: the state of its incident.
 
-use crate::health::{AlertSeverity, Trouble};
+use crate::health::{AlertSeverity, DiagnosisKind};
 use crate::records::{LedgerEntry, SentAs};
 
 /// A kind is `None` if only a later version knows its name.
@@ -9,14 +9,14 @@ pub(super) enum Sent {
     /// No incident is open: nothing was ever sent, or a recovery was.
     Nothing,
     /// A block with an end has paused the job.
-    Maintenance(Option<Trouble>),
+    Maintenance(Option<DiagnosisKind>),
     /// The store has lost a success of the job.
-    Restore(Option<Trouble>),
+    Restore(Option<DiagnosisKind>),
     /// Trouble of a critical kind, which was only a warning in this case. To ask for any warning, such
     /// as a MISMATCH, use [`Self::severity`].
-    Warning(Option<Trouble>),
+    Warning(Option<DiagnosisKind>),
     /// Trouble with the severity of its kind.
-    Firing(Option<Trouble>),
+    Firing(Option<DiagnosisKind>),
 }
 
 impl Sent {
@@ -24,7 +24,7 @@ impl Sent {
         let Some((name, sent_as)) = entry.last_sent() else {
             return Self::Nothing;
         };
-        let kind = Trouble::named(name);
+        let kind = DiagnosisKind::named(name);
         match sent_as {
             SentAs::Usual => Self::Firing(kind),
             SentAs::Restore(_) => Self::Restore(kind),
@@ -35,7 +35,7 @@ impl Sent {
         }
     }
 
-    pub(super) fn kind(self) -> Option<Trouble> {
+    pub(super) fn kind(self) -> Option<DiagnosisKind> {
         match self {
             Self::Nothing => None,
             Self::Maintenance(it) | Self::Restore(it) | Self::Warning(it) | Self::Firing(it) => it,

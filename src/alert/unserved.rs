@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::incident::REMINDER;
-use super::notification::{KeyUpdate, Notification, Problem};
-use crate::health::{Diagnosis, Facts, REMEMBERED, Trouble, is_recent};
+use super::notification::{Alert, KeyUpdate, Notification};
+use crate::health::{Diagnosis, DiagnosisKind, Facts, REMEMBERED, is_recent};
 use crate::lock::{Ends, Entry, Query};
 use crate::masking::shown_command;
 use crate::output::sentences::missed_times;
@@ -27,7 +27,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>) {
         settled_by_other_command(facts, entry).or_else(|| skipped_by_long_run(facts, entry));
     if let Some((due, diagnosis)) = found {
         update.entry.set_last_unserved(Some(due));
-        let notification = Notification::Missed(Problem::new(diagnosis));
+        let notification = Notification::Missed(Alert::new(diagnosis));
         update.notifications.push(notification);
     }
 }
@@ -75,7 +75,7 @@ fn settled_by_other_command(
         shown_command(&other.command)
     );
     let step = "unless that command has done its work, check why the job does not run";
-    let diagnosis = Diagnosis::new(Trouble::Missed, &headline, step);
+    let diagnosis = Diagnosis::new(DiagnosisKind::Missed, &headline, step);
     job.is_other_command(other)
         .then_some((missed.last, diagnosis))
 }
@@ -95,5 +95,5 @@ fn skipped_by_long_run(facts: Facts<'_>, entry: &LedgerEntry) -> Option<(StoreTi
     );
     let step = "make the job faster, or start it less often; if it may take that long, give its line \
                 a --timeout that says so";
-    Some((due, Diagnosis::new(Trouble::Missed, &headline, step)))
+    Some((due, Diagnosis::new(DiagnosisKind::Missed, &headline, step)))
 }

@@ -8,7 +8,7 @@ use super::session::{Session, required_key};
 use crate::cli::{ResolveArgs, WithPattern};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
-use crate::health::{Overview, Trouble};
+use crate::health::{DiagnosisKind, Overview};
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Entry, Holder, Key, Now, State, Who};
 use crate::output::sentences::at_host;
@@ -170,7 +170,7 @@ fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
     let facts = overview.facts(key);
     let kind = overview.diagnoses.get(key).map(|diagnosis| diagnosis.kind);
     // A mismatch lasts until its cause is gone, but it may hide a due time without a success.
-    kind.is_some_and(|kind| kind != Trouble::Mismatch)
+    kind.is_some_and(|kind| kind != DiagnosisKind::Mismatch)
         || facts
             .schedule
             .is_some_and(|state| state.job.has_troubled_due_time(facts.rows))

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use super::facts::Facts;
+use super::kind::Gravity;
 use super::overview::Overview;
-use super::trouble::Gravity;
 use crate::lock::{Key, State, Who};
 use crate::output::sentences::frequency;
 use crate::output::text::{local, rough};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::trouble::Trouble;
+use super::kind::DiagnosisKind;
 use crate::output::text::plain;
 
 /// What to do next.
@@ -60,7 +60,7 @@ impl FollowUp {
 /// The trouble of one key. Its texts are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
-    pub kind: Trouble,
+    pub kind: DiagnosisKind,
     /// A summary of the problem, without the key and the kind.
     pub headline: String,
     pub step: NextStep,
@@ -73,7 +73,7 @@ pub(crate) struct Diagnosis {
 
 impl Diagnosis {
     /// Returns a diagnosis whose next step is a sentence.
-    pub(crate) fn new(kind: Trouble, headline: &str, step: &str) -> Self {
+    pub(crate) fn new(kind: DiagnosisKind, headline: &str, step: &str) -> Self {
         Self {
             kind,
             headline: plain(headline),
@@ -85,7 +85,7 @@ impl Diagnosis {
     }
 
     /// Returns a diagnosis whose next step is a command.
-    pub(crate) fn of_command(kind: Trouble, headline: &str, command: &str) -> Self {
+    pub(crate) fn of_command(kind: DiagnosisKind, headline: &str, command: &str) -> Self {
         Self {
             step: NextStep::Command(plain(command)),
             ..Self::new(kind, headline, "")

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::deadlock::Deadlock;
+use super::kind::DiagnosisKind;
 use super::past::{Past, Success};
-use super::trouble::Trouble;
 use crate::lock::{Claimant, Holder, Key, Kind, State, TimeLimit, Waiter};
 use crate::masking::shown_command;
 use crate::output::Suggester;
@@ -132,13 +132,13 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns the masked command that a kind of trouble is about. Other commands may share a job's key.
-    pub(crate) fn command(&self, kind: Trouble) -> Option<String> {
+    pub(crate) fn command(&self, kind: DiagnosisKind) -> Option<String> {
         let job = self.schedule.map(|state| &state.job);
         let lease = self.oldest_row(|row| row.kind == Kind::Run && row.state != State::Done);
         let holder = lease.map(|row| &row.claimant);
         let who = match kind {
-            Trouble::Stuck | Trouble::HostDied => holder.or(self.last_runner()),
-            Trouble::Failing if self.recorded_failure().is_some() => self.last_runner(),
+            DiagnosisKind::Stuck | DiagnosisKind::HostDied => holder.or(self.last_runner()),
+            DiagnosisKind::Failing if self.recorded_failure().is_some() => self.last_runner(),
             _ => self
                 .last_runner()
                 .filter(|who| job.is_none_or(|job| !job.is_other_command(who))),

@@ -1,27 +1,27 @@
 //! What is wrong with a key, how grave it is, and what to do about it. Pure: the commands read the
 //! facts from the store and the time from the clock, and `views/` shows the results.
 //!
-//! A new diagnosis needs a variant and its row in `trouble.rs`, and a rule in `rules/mod.rs`.
+//! A new diagnosis needs a variant and its row in `kind.rs`, and a rule in `rules/mod.rs`.
 
 mod check;
 mod deadlock;
 mod diagnosis;
 mod facts;
+mod kind;
 pub(crate) mod mismatch;
 mod overview;
 mod past;
 mod recorded_command;
 mod rules;
 pub(crate) mod suggestions;
-mod trouble;
 
 pub(crate) use check::{CheckResult, Level, SuccessAge};
 pub(crate) use deadlock::Deadlock;
 pub(crate) use diagnosis::{Diagnosis, FollowUp, NextStep};
 pub(crate) use facts::Facts;
+pub(crate) use kind::{AlertSeverity, Alerting, DiagnosisKind, Gravity, Symptom};
 pub(crate) use overview::Overview;
 pub(crate) use past::{Past, RUNS, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
 pub(crate) use rules::{REMEMBERED, describe_misses, is_recent};
-pub(crate) use trouble::{AlertSeverity, Alerting, Gravity, Symptom, Trouble};

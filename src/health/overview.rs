@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use super::deadlock::Deadlock;
 use super::diagnosis::Diagnosis;
 use super::facts::Facts;
+use super::kind::DiagnosisKind;
 use super::past::Past;
 use super::rules::diagnose;
-use super::trouble::Trouble;
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
 use crate::records::{Ledger, Mark};
@@ -136,7 +136,7 @@ impl Overview {
     }
 
     /// Returns the number of keys with this kind of trouble.
-    pub(crate) fn count(&self, kind: Trouble) -> usize {
+    pub(crate) fn count(&self, kind: DiagnosisKind) -> usize {
         let diagnoses = self.diagnoses.values();
         diagnoses.filter(|diagnosis| diagnosis.kind == kind).count()
     }

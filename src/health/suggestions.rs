@@ -2,8 +2,8 @@
 
 use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::Facts;
+use super::kind::DiagnosisKind;
 use super::recorded_command;
-use super::trouble::Trouble;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
 use crate::output::RunLine;
@@ -132,7 +132,12 @@ impl<'a> Rerun<'a> {
     }
 
     /// Returns a diagnosis with this advice, or with the reason why a new run has to wait.
-    pub(crate) fn diagnosis(&self, facts: Facts<'_>, kind: Trouble, headline: &str) -> Diagnosis {
+    pub(crate) fn diagnosis(
+        &self,
+        facts: Facts<'_>,
+        kind: DiagnosisKind,
+        headline: &str,
+    ) -> Diagnosis {
         // A host that waits for the key will not run such a job.
         if let Some(host) = facts.host_of_only_run()
             && !facts.is_held()

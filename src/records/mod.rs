@@ -48,7 +48,7 @@ pub(crate) use repeats::Repeats;
 pub(crate) use resolution::Resolution;
 pub use retire::retire;
 pub(crate) use run_details::RunDetails;
-pub(crate) use runs::{Course, Run, RunEnd, TriedDue, mark_restarts_notified};
+pub(crate) use runs::{JobEndCause, RecordedRunState, Run, TriedDue, mark_restarts_notified};
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use settle::Resolved;
 pub use settle::note_end;

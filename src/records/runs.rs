@@ -27,31 +27,31 @@ pub(crate) struct Run {
     pub is_manual: bool,
     /// `false` if the run had the lock, but is known not to have started its job.
     pub had_job: bool,
-    pub end: RunEnd,
+    pub end: RecordedRunState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RunEnd {
+pub(crate) enum RecordedRunState {
     /// The run is in progress, or its host has died. Only the key's leases show which.
     Unrecorded,
     /// The run has recorded an interruption, or a later start has found the run dead.
     Interrupted,
     /// The run was interrupted, but counts as ended: a person started it, or a version before 0.2.3.
     Stopped,
-    /// The job has succeeded or failed, or was never started.
-    Finished,
+    /// The job has succeeded, has failed, or could not be started.
+    HasResult,
 }
 
-impl RunEnd {
+impl RecordedRunState {
     /// Returns whether the run is out of the count of interruptions, which `--tries` limits.
     pub(crate) fn is_closed(self) -> bool {
-        matches!(self, Self::Stopped | Self::Finished)
+        matches!(self, Self::Stopped | Self::HasResult)
     }
 }
 
 /// What has become of the job of a start that had the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Course {
+pub(crate) enum JobEndCause {
     /// The job has had a result of its own.
     Finished,
     /// A person has ended the job from the keyboard. They have meant that, so it uses up a try.
@@ -98,12 +98,12 @@ impl JobRecords {
         let was_not_executed = has_no_result && NOT_EXECUTED.contains(&note.exit);
         let had_job = run.token != self.repeats.unstarted && !was_not_executed;
         let end = match run.ended {
-            false if is_in_note => RunEnd::Interrupted,
-            false => RunEnd::Unrecorded,
+            false if is_in_note => RecordedRunState::Interrupted,
+            false => RecordedRunState::Unrecorded,
             true if had_job && (has_no_result || run.token == self.repeats.stopped) => {
-                RunEnd::Stopped
+                RecordedRunState::Stopped
             }
-            true => RunEnd::Finished,
+            true => RecordedRunState::HasResult,
         };
         Some(Run {
             due: run.due,
@@ -136,7 +136,7 @@ impl JobRecords {
         self.last_ended() == token && self.note.attended
     }
 
-    /// Returns whether the last run that has ended was [cancelled](Course::Cancelled).
+    /// Returns whether the last run that has ended was [cancelled](JobEndCause::Cancelled).
     pub(crate) fn was_cancelled(&self) -> bool {
         self.repeats.cancelled != 0 && self.repeats.cancelled == self.note.token
     }
@@ -215,22 +215,22 @@ impl JobRecords {
         due: HostTime,
         start: i64,
         is_manual: bool,
-        course: Course,
+        end_cause: JobEndCause,
         now: StoreTime,
     ) {
         let token = entry.grant.token.0;
         if let Some(run) = self.journal.run.as_mut().filter(|run| run.token == token) {
             // A person may stop their own runs as often as they like.
-            run.ended = course != Course::Interrupted || is_manual;
+            run.ended = end_cause != JobEndCause::Interrupted || is_manual;
         }
-        match course {
-            Course::NeverBegan => {
+        match end_cause {
+            JobEndCause::NeverBegan => {
                 self.repeats.begun.retain(|run| run.start != start);
                 self.repeats.unstarted = token;
             }
-            Course::Interrupted if is_manual => self.repeats.stopped = token,
-            Course::Cancelled => self.repeats.cancelled = token,
-            Course::Interrupted | Course::Finished => {}
+            JobEndCause::Interrupted if is_manual => self.repeats.stopped = token,
+            JobEndCause::Cancelled => self.repeats.cancelled = token,
+            JobEndCause::Interrupted | JobEndCause::Finished => {}
         }
         let note = &mut self.note;
         (note.token, note.attended) = (token, is_manual);

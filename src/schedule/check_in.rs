@@ -14,7 +14,7 @@ use super::state::{CheckedIn, ScheduleState};
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now, State, Token};
 use crate::records::repeats::BegunRun;
-use crate::records::{JobRecords, Run, RunEnd, ScheduleRow};
+use crate::records::{JobRecords, RecordedRunState, Run, ScheduleRow};
 
 impl CheckIn {
     /// Records the start, and returns the schedule state with the answer.
@@ -173,7 +173,7 @@ impl ScheduledJob {
             job: due.identity.job.clone(),
             is_manual,
             had_job: true,
-            end: RunEnd::Unrecorded,
+            end: RecordedRunState::Unrecorded,
         };
         self.records.begin_run(run, due.admission.skew > 0);
     }
@@ -352,7 +352,8 @@ mod tests {
     fn a_manual_run_that_is_stopped_is_interrupted_too() {
         let mut key = TestKey::default();
         let mut due = hourly(60);
-        (due.trigger, due.course) = (Trigger::Terminal, crate::records::Course::Interrupted);
+        (due.trigger, due.end_cause) =
+            (Trigger::Terminal, crate::records::JobEndCause::Interrupted);
         key.run(&due, 143);
         assert!(key.state(61).job.has_recorded_interruption());
     }

@@ -6,7 +6,7 @@ use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
-use crate::records::{Course, JobRecords, Resolution, ScheduleRow};
+use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
 /// later run, undoes nothing.
@@ -99,7 +99,7 @@ impl ScheduledJob {
 
     fn finish_run(&mut self, entry: &Entry, due: &Due) {
         // Only the record of its beginning shows an interruption, and `retire` may have removed that.
-        if due.course == Course::Interrupted && self.records.last_run().is_none() {
+        if due.end_cause == JobEndCause::Interrupted && self.records.last_run().is_none() {
             self.begin_run(&mut due.clone(), entry.grant.token);
         }
         self.open_due_time(due);
@@ -109,7 +109,7 @@ impl ScheduledJob {
             due.at,
             due.identity.id,
             is_manual,
-            due.course,
+            due.end_cause,
             self.now,
         );
         if entry.succeeded() {
@@ -134,7 +134,10 @@ fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
         Ending::Exited | Ending::Signaled | Ending::Timeout
     );
     is_fault_of_job
-        && matches!(due.course, Course::Finished | Course::Cancelled)
+        && matches!(
+            due.end_cause,
+            JobEndCause::Finished | JobEndCause::Cancelled
+        )
         && !due.trigger.is_manual()
 }
 
@@ -229,7 +232,7 @@ mod tests {
     fn a_run_that_is_ended_from_the_keyboard_is_interrupted_and_uses_up_a_try() {
         let mut key = TestKey::default();
         let mut due = hourly(60);
-        due.course = Course::Cancelled;
+        due.end_cause = JobEndCause::Cancelled;
         key.run(&due, 130);
         assert!(key.state(61).job.has_recorded_interruption());
         assert_eq!(failures(&key), 1);
@@ -246,7 +249,7 @@ mod tests {
             60,
         );
         crate::records::retire(&mut key.rows);
-        due.course = Course::Interrupted;
+        due.end_cause = JobEndCause::Interrupted;
         key.check_out(&lease(1, 1), 76, &due, 61);
         assert!(key.state(62).job.has_recorded_interruption());
     }

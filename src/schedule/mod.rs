@@ -36,7 +36,7 @@ mod other_commands;
 mod resolve;
 mod state;
 
-pub(crate) use crate::records::Course;
+pub(crate) use crate::records::JobEndCause;
 pub(crate) use advice::{Mismatch, Remarks, Warning};
 pub(crate) use check_out::{note_run, note_unscheduled, release};
 pub use decision::calendar::Calendar;

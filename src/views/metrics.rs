@@ -9,7 +9,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use crate::alert::severity_of;
-use crate::health::{AlertSeverity, Facts, Overview, Trouble};
+use crate::health::{AlertSeverity, DiagnosisKind, Facts, Overview};
 use crate::lock::{Grant, Holder, Key};
 use crate::output::text::plain;
 use crate::system::moment::{AnyTime, HostTime, StoreTime};
@@ -167,7 +167,8 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         .schedules
         .iter()
         .filter(|schedule| schedule.job.is_overdue());
-    let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
+    let kinds =
+        DiagnosisKind::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
     let troubles = labelled(overview.troubles(), named).into_iter();
     let troubles =
         troubles.map(|(key, diagnosis)| sample(&[("key", key), ("diagnosis", &diagnosis.kind)], 1));

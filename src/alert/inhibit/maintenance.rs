@@ -3,14 +3,14 @@
 //! nothing: `health/` says BLOCKED only once the job is overdue.
 
 use super::restore::Restore;
-use crate::alert::notification::Problem;
-use crate::health::{Diagnosis, Facts, Symptom, Trouble};
+use crate::alert::notification::Alert;
+use crate::health::{Diagnosis, DiagnosisKind, Facts, Symptom};
 use crate::lock::Holder;
 use crate::output::sentences::{at_host, end_of, note};
 
 /// Returns the diagnosis in other words, if a block with an end is all that is wrong.
-pub(in crate::alert) fn diagnosis(kind: Trouble, facts: Facts<'_>) -> Option<Diagnosis> {
-    if kind == Trouble::Blocked {
+pub(in crate::alert) fn diagnosis(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagnosis> {
+    if kind == DiagnosisKind::Blocked {
         let block = facts.oldest_row(Holder::is_maintenance)?;
         let who = &block.claimant;
         let end = end_of(block, facts.now);
@@ -35,14 +35,14 @@ pub(in crate::alert) fn diagnosis(kind: Trouble, facts: Facts<'_>) -> Option<Dia
 
 /// Turns the announcement into a warning, if a restore has also lost a success of the job.
 pub(in crate::alert) fn with_restore(
-    paused: Problem,
+    paused: Alert,
     restore: Option<Restore<'_>>,
     facts: Facts<'_>,
-) -> Problem {
-    let Some(restore) = restore.filter(|it| it.inhibits(Trouble::NotTried, facts)) else {
+) -> Alert {
+    let Some(restore) = restore.filter(|it| it.inhibits(DiagnosisKind::NotTried, facts)) else {
         return paused;
     };
-    let mut problem = Problem::new(restore.diagnosis(paused.kind(), facts));
-    problem.diagnosis.headline += &format!("; {}", paused.diagnosis.headline);
-    problem
+    let mut alert = Alert::new(restore.diagnosis(paused.kind(), facts));
+    alert.diagnosis.headline += &format!("; {}", paused.diagnosis.headline);
+    alert
 }

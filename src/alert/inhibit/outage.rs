@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::health::suggestions::Rerun;
-use crate::health::{Diagnosis, Facts, Overview, Symptom, Trouble};
+use crate::health::{Diagnosis, DiagnosisKind, Facts, Overview, Symptom};
 use crate::lock::{Holder, Key, Kind, State};
 use crate::output::text::moment_in_zone;
 use crate::records::journal::Missed;
@@ -135,7 +135,7 @@ impl Outage {
     }
 
     /// Returns whether the outage is the reason for a diagnosis.
-    pub(in crate::alert) fn inhibits(&self, kind: Trouble, facts: Facts<'_>) -> bool {
+    pub(in crate::alert) fn inhibits(&self, kind: DiagnosisKind, facts: Facts<'_>) -> bool {
         if !self.jobs.contains(facts.key.as_str()) || facts.has_missed_its_chance_after(self.ended)
         {
             return false;
@@ -179,7 +179,7 @@ impl Outage {
         }
         let outage = self.describe(facts.now);
         match self.lost_due_time(facts) {
-            Some(due) if diagnosis.kind == Trouble::NotTried => {
+            Some(due) if diagnosis.kind == DiagnosisKind::NotTried => {
                 let headline = format!("it was due at {}, but {outage}", facts.time(due));
                 Rerun::as_before(facts.last_runner()).diagnosis(facts, diagnosis.kind, &headline)
             }

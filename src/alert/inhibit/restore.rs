@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::{Diagnosis, Facts, FollowUp, NextStep, Symptom, Trouble};
+use crate::health::{Diagnosis, DiagnosisKind, Facts, FollowUp, NextStep, Symptom};
 use crate::lock::State;
 use crate::output::sentences::missed_times;
 use crate::records::LedgerEntry;
@@ -86,13 +86,13 @@ impl Restore<'_> {
     }
 
     /// Returns whether a diagnosis comes from the store's old state, and not from anything since.
-    pub(in crate::alert) fn inhibits(&self, kind: Trouble, facts: Facts<'_>) -> bool {
+    pub(in crate::alert) fn inhibits(&self, kind: DiagnosisKind, facts: Facts<'_>) -> bool {
         let is_new =
             |at: Option<StoreTime>| at > Some(self.success.map_or(self.noticed, |run| run.at));
         let mut expired = facts.rows.iter().filter(|row| row.state == State::Expired);
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             // The backup has the lease of a run that was in progress.
-            return kind == Trouble::HostDied && !expired.any(|run| is_new(run.grant_time()));
+            return kind == DiagnosisKind::HostDied && !expired.any(|run| is_new(run.grant_time()));
         };
         let failed_run = facts.past.last.as_ref().filter(|run| run.failed());
         let has_failed_since = is_new(job.failed_at())
@@ -113,11 +113,11 @@ impl Restore<'_> {
     pub(in crate::alert) fn has_taken_grace_of_stuck_run(&self, facts: Facts<'_>) -> bool {
         let run = facts.stuck_run().zip(facts.schedule);
         run.is_some_and(|(run, state)| state.job.is_within_grace(run))
-            && self.inhibits(Trouble::Late, facts)
+            && self.inhibits(DiagnosisKind::Late, facts)
     }
 
     /// Returns the warning. It keeps the `kind` that every other host gives the trouble.
-    pub(in crate::alert) fn diagnosis(&self, kind: Trouble, facts: Facts<'_>) -> Diagnosis {
+    pub(in crate::alert) fn diagnosis(&self, kind: DiagnosisKind, facts: Facts<'_>) -> Diagnosis {
         let mut headline = self.describe(facts);
         let next_due = self.success.zip(facts.schedule).and_then(|(run, state)| {
             state
@@ -149,7 +149,8 @@ impl Restore<'_> {
             "{}. It runs again, and the store has no success {times}",
             self.describe(facts)
         );
-        (gap.first <= self.noticed).then(|| Diagnosis::new(Trouble::Missed, &headline, QUESTION))
+        (gap.first <= self.noticed)
+            .then(|| Diagnosis::new(DiagnosisKind::Missed, &headline, QUESTION))
     }
 
     fn describe(&self, facts: Facts<'_>) -> String {

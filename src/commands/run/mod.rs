@@ -5,12 +5,12 @@ mod epilogue;
 mod full_history;
 mod mail;
 mod outage;
+mod result;
 mod runner;
 mod setup;
 #[cfg(test)]
 pub(super) mod simulated;
 mod spec;
-mod verdict;
 
 use std::time::Duration;
 

@@ -10,9 +10,9 @@ use nix::unistd::getpgrp;
 use super::delivery::Delivery;
 use super::epilogue::{Hook, HookCall};
 use super::mail::RunMail;
+use super::result::RunResult;
 use super::setup::Setup;
 use super::spec::RunSpec;
-use super::verdict::Verdict;
 use crate::exit::Exit;
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
@@ -109,11 +109,11 @@ impl<'a> Runner<'a> {
         let events = &mut self.setup.events;
         let mut delivery = self.delivery;
         delivery.begin(ended.succeeded, events);
-        let verdict = ended.with_loss(delivery.loss());
-        if self.setup.due.is_some() || !verdict.succeeded || verdict.was_interrupted() {
+        let result = ended.with_loss(delivery.loss());
+        if self.setup.due.is_some() || !result.succeeded || result.was_interrupted() {
             events.ask(Call::KeepContext(grant.clone(), self.context));
         }
-        if self.spec.keep_output && !verdict.succeeded {
+        if self.spec.keep_output && !result.succeeded {
             delivery.keep(grant, console, events);
         }
         events.dismiss_store();
@@ -124,14 +124,14 @@ impl<'a> Runner<'a> {
         if self.setup.due.is_none() {
             if !self.is_history_full {
                 self.setup.full_history.reset();
-            } else if !verdict.succeeded {
+            } else if !result.succeeded {
                 self.setup.full_history.print(&grant.key, console);
             }
         }
-        let report = |verdict: &Verdict| RunReport {
-            outcome: verdict.ending.as_str(),
-            status: verdict.exit.status(),
-            signal: verdict.exit.signal(),
+        let report = |result: &RunResult| RunReport {
+            outcome: result.ending.as_str(),
+            status: result.exit.status(),
+            signal: result.exit.signal(),
             key: &grant.key,
             slot: Some(grant.slot),
             owner: Some(&grant.owner),
@@ -140,19 +140,19 @@ impl<'a> Runner<'a> {
             waited_ms: to_millis(self.waited),
             held_ms: Some(held_ms),
             renewals: self.renewals,
-            reason: verdict.reason.clone(),
-            interrupted: verdict.was_interrupted(),
+            reason: result.reason.clone(),
+            interrupted: result.was_interrupted(),
             holder: None,
             due: due.clone(),
         };
-        let mut written = report(&verdict);
+        let mut written = report(&result);
         epilogue.write_report(&written, console);
 
         let run_hook = |hook, reason: Option<&str>, events: &mut Events| {
             let mut variables = grant_variables(grant);
             variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
             variables.extend(due.variables());
-            let outcome = verdict.ending.as_str();
+            let outcome = result.ending.as_str();
             let call = HookCall {
                 outcome,
                 reason,
@@ -160,8 +160,8 @@ impl<'a> Runner<'a> {
             };
             epilogue.run_hook(hook, call, console, Some(events));
         };
-        if !verdict.succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
-            if let (Outcome::Ended(ended), None) = (&outcome, &verdict.reason) {
+        if !result.succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
+            if let (Outcome::Ended(ended), None) = (&outcome, &result.reason) {
                 written.reason = Some(format!("the job under \"{}\" failed: {ended}", grant.key));
             }
             let is_lost = matches!(outcome, Outcome::Lost(..));
@@ -175,20 +175,20 @@ impl<'a> Runner<'a> {
         }
         delivery.print_faults(console);
         // Behind a slow reader, output can be lost after the report was written.
-        let verdict = ended.with_loss(delivery.loss());
-        if verdict.exit.status() != written.status {
-            epilogue.write_report(&report(&verdict), console);
+        let result = ended.with_loss(delivery.loss());
+        if result.exit.status() != written.status {
+            epilogue.write_report(&report(&result), console);
         }
         // This hook comes last, because only now is it certain that the run has not failed.
         // A job that was told to stop may exit with 0, and have done only half of its work.
-        if verdict.succeeded && !verdict.was_interrupted() {
+        if result.succeeded && !result.was_interrupted() {
             let reason = format!("the job under \"{}\" succeeded", grant.key);
             run_hook(Hook::Success, Some(&reason), events);
         }
-        Ok(verdict.exit)
+        Ok(result.exit)
     }
 
-    fn supervise(&mut self) -> io::Result<(Outcome, Verdict)> {
+    fn supervise(&mut self) -> io::Result<(Outcome, RunResult)> {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
         let mut actions = VecDeque::from(first);
         loop {
@@ -200,8 +200,8 @@ impl<'a> Runner<'a> {
                 && let Some(action) = actions.pop_front()
             {
                 if let Action::Finish(outcome) = action {
-                    let verdict = Verdict::of(self.spec, &outcome, &machine);
-                    return Ok((outcome, verdict));
+                    let result = RunResult::of(self.spec, &outcome, &machine);
+                    return Ok((outcome, result));
                 }
                 events.extend(self.execute(action, &machine));
             }
@@ -411,20 +411,20 @@ impl<'a> Runner<'a> {
 
     /// Returns the run's entry for the history, and completes the records that go with it.
     fn entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
-        let verdict = Verdict::of(self.spec, outcome, machine);
-        if verdict.succeeded {
+        let result = RunResult::of(self.spec, outcome, machine);
+        if result.succeeded {
             // The release has to arrive within the lease, too.
             let limit = self.spec.plan.lease.line.call_limit() / 4;
             self.delivery.confirm(limit);
         }
-        let verdict = verdict.with_loss(self.delivery.loss());
-        verdict.note_in(&mut self.context, self.setup.due.as_mut());
+        let result = result.with_loss(self.delivery.loss());
+        result.note_in(&mut self.context, self.setup.due.as_mut());
         let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
         Box::new(Entry {
             waited: Some(self.waited),
             held: self.held(),
             renewals: self.renewals,
-            ..verdict.entry(self.spec, outcome, grant, claimant)
+            ..result.entry(self.spec, outcome, grant, claimant)
         })
     }
 

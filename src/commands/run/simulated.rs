@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::mail::RunMail;
+use super::result::RunResult;
 use super::spec::RunSpec;
-use super::verdict::Verdict;
 use crate::cli::RunOptions;
 use crate::commands::session::Session;
 use crate::config;
@@ -99,9 +99,9 @@ impl SimulatedRun {
         machine: &Supervisor,
         held: Duration,
     ) -> Box<Entry> {
-        let verdict = Verdict::of(&self.spec, outcome, machine);
-        verdict.note_in(&mut self.context, self.due.as_mut());
-        let entry = verdict.entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
+        let result = RunResult::of(&self.spec, outcome, machine);
+        result.note_in(&mut self.context, self.due.as_mut());
+        let entry = result.entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
         Box::new(Entry {
             waited: self.waited,
             held,
@@ -125,12 +125,12 @@ impl SimulatedRun {
         outcome: &Outcome,
         machine: &Supervisor,
     ) -> (Exit, Option<Call>) {
-        let verdict = Verdict::of(&self.spec, outcome, machine);
+        let result = RunResult::of(&self.spec, outcome, machine);
         let due = self.due.as_ref();
         let role = self.mail.and_then(|mail| mail.role_after(outcome, due));
-        verdict.print(outcome, role, self.console);
-        let has_context = self.due.is_some() || !verdict.succeeded || verdict.was_interrupted();
+        result.print(outcome, role, self.console);
+        let has_context = self.due.is_some() || !result.succeeded || result.was_interrupted();
         let call = has_context.then(|| Call::KeepContext(grant.clone(), self.context));
-        (verdict.exit, call)
+        (result.exit, call)
     }
 }

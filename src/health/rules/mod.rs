@@ -6,10 +6,10 @@ use std::time::Duration;
 use super::deadlock::Deadlock;
 use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::{Facts, remaining_time_limit};
+use super::kind::DiagnosisKind;
 use super::mismatch;
 use super::past::RUNS;
 use super::suggestions::{self, Rerun};
-use super::trouble::Trouble;
 use crate::lock::{Ending, Entry, Holder, Kind, State};
 use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::{plain, rough};
@@ -54,7 +54,7 @@ fn silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
     let headline = format!("no renewal from {who} for {}", rough(row.silent()));
     let left = rough(row.remaining);
     let step = format!("wait: the lease expires in {left} unless it is renewed");
-    Some(Diagnosis::new(Trouble::Late, &headline, &step))
+    Some(Diagnosis::new(DiagnosisKind::Late, &headline, &step))
 }
 
 fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
@@ -65,7 +65,10 @@ fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
     );
     let release = suggestions::force_release(facts, holder);
     let effect = format!("{}; one key of a deadlock is enough", release.effect);
-    Some(Diagnosis::of_command(Trouble::Stuck, &headline, &release.command).with_effect(&effect))
+    Some(
+        Diagnosis::of_command(DiagnosisKind::Stuck, &headline, &release.command)
+            .with_effect(&effect),
+    )
 }
 
 /// A run takes much longer than any recent success. A job may be slow on one day of the week.
@@ -91,7 +94,7 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         || facts
             .schedule
             .is_some_and(|state| state.job.is_within_grace(row));
-    let diagnosis = Diagnosis::new(Trouble::Stuck, &headline, &step)
+    let diagnosis = Diagnosis::new(DiagnosisKind::Stuck, &headline, &step)
         .and(stop.with_effect(&release.effect))
         .and(FollowUp::new("if slow", "if it is only slow", allow));
     Some(diagnosis.warning_if(has_time_left && !facts.is_overdue()))
@@ -112,7 +115,7 @@ fn blocked(facts: Facts<'_>) -> Option<Diagnosis> {
     let note = note(&row.claimant);
     let headline = format!("overdue for {late}, {how} for {held}{note}");
     let step = format!("ask {} whether the job may run", at_host(&row.claimant));
-    Some(Diagnosis::new(Trouble::Blocked, &headline, &step).followed_by("if so", command))
+    Some(Diagnosis::new(DiagnosisKind::Blocked, &headline, &step).followed_by("if so", command))
 }
 
 /// A lease has expired, and its row is still there.
@@ -123,11 +126,11 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
     if row.kind != Kind::Run {
         let headline = format!("taken with 'dblock acquire' {ago} ago, and never released");
         let step = format!("ask {who} whether the work was finished");
-        return Some(Diagnosis::new(Trouble::HostDied, &headline, &step));
+        return Some(Diagnosis::new(DiagnosisKind::HostDied, &headline, &step));
     }
     let headline = format!("started {ago} ago by {who}, {FELL_SILENT}");
     let rerun = Rerun::on_another_host(&row.claimant);
-    Some(rerun.diagnosis(facts, Trouble::HostDied, &headline))
+    Some(rerun.diagnosis(facts, DiagnosisKind::HostDied, &headline))
 }
 
 /// A mismatch is only a warning, so it must not hide that the job no longer runs. It may be the cause.
@@ -163,7 +166,7 @@ fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
 
 fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
     let (headline, step) = mismatch::describe(mismatch, facts.old_host(), facts.now);
-    Diagnosis::new(Trouble::Mismatch, &headline, &step)
+    Diagnosis::new(DiagnosisKind::Mismatch, &headline, &step)
 }
 
 /// A job is overdue, and no host has asked for its key since it was last due.
@@ -187,7 +190,7 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
         Some(host) => format!("check that cron is running on {host}, which ran it last"),
         None => "check that cron is running on its hosts".to_owned(),
     };
-    let mut diagnosis = Diagnosis::new(Trouble::NotTried, &headline, &step);
+    let mut diagnosis = Diagnosis::new(DiagnosisKind::NotTried, &headline, &step);
     if schedule.advice().was_started_late() {
         let advice = "if it always starts late, add --grace".to_owned();
         diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(advice, facts.old_host()));
@@ -253,7 +256,7 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
         let start = facts.time(run.grant_time().unwrap_or(failed_at));
         let headline = format!("started at {start} by {}, {FELL_SILENT}", at_host(who));
         let rerun = Rerun::on_another_host(who);
-        return Some(rerun.diagnosis(facts, Trouble::HostDied, &headline));
+        return Some(rerun.diagnosis(facts, DiagnosisKind::HostDied, &headline));
     }
     let how = match (run.ending, run.status, run.signal) {
         (Ending::Exited, Some(status), _) => format!("exit {status}"),
@@ -280,7 +283,7 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
     } else {
         Rerun::after_a_fix(Some(who))
     };
-    Some(rerun.diagnosis(facts, Trouble::Failing, &headline))
+    Some(rerun.diagnosis(facts, DiagnosisKind::Failing, &headline))
 }
 
 /// Several runs of a job without a schedule have had no success, but mostly because they were stopped.
@@ -297,7 +300,7 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
     let host = &last_run.claimant.host;
     let headline = format!("since {since}, {stopped}{failed}, last on {host}");
     let step = "if nobody has meant to stop it, check whether its caller times it out";
-    Diagnosis::new(Trouble::Failing, &headline, step).warning_if(true)
+    Diagnosis::new(DiagnosisKind::Failing, &headline, step).warning_if(true)
 }
 
 /// Returns whether a failed run still needs attention.
@@ -341,7 +344,7 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     } else {
         Rerun::after_a_fix(None)
     };
-    Some(rerun.diagnosis(facts, Trouble::Failing, &headline))
+    Some(rerun.diagnosis(facts, DiagnosisKind::Failing, &headline))
 }
 
 /// A job is overdue, and none of the earlier rules explains it.
@@ -358,7 +361,7 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
         headline += &format!(", {host} started it at {} without a result", facts.time(at));
     }
     let rerun = Rerun::as_before(facts.last_runner());
-    Some(rerun.diagnosis(facts, Trouble::Late, &headline))
+    Some(rerun.diagnosis(facts, DiagnosisKind::Late, &headline))
 }
 
 /// A job runs again, and nobody has been notified of the due times that it has missed lately.
@@ -388,7 +391,7 @@ pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
         }
         None => "check whether that work has to be made up for".to_owned(),
     };
-    Diagnosis::new(Trouble::Missed, &headline, &step)
+    Diagnosis::new(DiagnosisKind::Missed, &headline, &step)
 }
 
 #[cfg(test)]

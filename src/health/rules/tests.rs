@@ -5,7 +5,7 @@ use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
 use crate::output::text::moment_in_zone;
-use crate::schedule::{self, CheckIn, Course, Due, Every, Stage};
+use crate::schedule::{self, CheckIn, Due, Every, JobEndCause, Stage};
 use crate::store::RunContext;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -164,7 +164,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                             stage: Stage::Granted(entry.grant.token),
                         };
                         call.apply(&mut noted, now(ago(age)));
-                        due.course = Course::Interrupted;
+                        due.end_cause = JobEndCause::Interrupted;
                     }
                     schedule::note_run(&mut noted, &entry, &due, now(ago(age)));
                 }

@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 
 use super::calendar::Calendar;
 use super::start::{Admission, RunPolicy, StartIdentity, Trigger};
-use crate::records::{Course, Stamp};
+use crate::records::{JobEndCause, Stamp};
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
@@ -99,7 +99,7 @@ pub struct Due {
     pub(crate) identity: StartIdentity,
     pub(crate) admission: Admission,
     /// Known at the end of the run.
-    pub(crate) course: Course,
+    pub(crate) end_cause: JobEndCause,
 }
 
 impl Due {
@@ -127,7 +127,7 @@ impl Due {
                 ..StartIdentity::default()
             },
             admission: Admission::default(),
-            course: Course::Finished,
+            end_cause: JobEndCause::Finished,
         }
     }
 

@@ -4,7 +4,7 @@ use super::due::Due;
 use super::job::ScheduledJob;
 use crate::lock::Holder;
 use crate::records::journal::{DueRecord, Missed};
-use crate::records::{Run, RunEnd};
+use crate::records::{RecordedRunState, Run};
 
 impl ScheduledJob {
     /// Returns the last run, if its job has begun, has had no result of its own, and is not running.
@@ -12,8 +12,9 @@ impl ScheduledJob {
     pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
         let run = self.records.last_run()?;
         let is_its_lease = |row: &Holder| row.state.is_live() && row.grant.token == run.token;
-        let is_running = run.end == RunEnd::Unrecorded && holders.iter().any(is_its_lease);
-        (run.had_job && run.end != RunEnd::Finished && !is_running).then_some(run)
+        let is_running =
+            run.end == RecordedRunState::Unrecorded && holders.iter().any(is_its_lease);
+        (run.had_job && run.end != RecordedRunState::HasResult && !is_running).then_some(run)
     }
 
     /// Returns the interrupted run, if another start has made it for the due time of this one.

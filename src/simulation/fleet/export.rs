@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::log::{Log, Run, RunEnd, Start, Starter};
 use super::scenario::{Event, Scenario, Version, host_name};
 use super::scheduler::DAY;
-use super::script::{Fact, Fate, Host, Job, JobEnd, Script, Step, TTL};
+use super::script::{Fact, Host, Job, JobBehaviour, JobEnd, Script, Step, TTL};
 use super::{player, swarm};
 use crate::simulation::setting;
 
@@ -84,7 +84,7 @@ fn script(scenario: &Scenario, log: &Log) -> Script {
     for job in &scenario.jobs {
         let replayed = Job {
             has_calendar: !job.is_interval,
-            fates: [].into(),
+            behaviours: [].into(),
         };
         script.jobs.insert(job.key.clone(), replayed);
     }
@@ -107,21 +107,26 @@ fn add_run(script: &mut Script, scenario: &Scenario, start: &Start, run: &Run) {
     let after = run.life.end - run.life.start;
     let has_timed_out = job.timeout.is_some_and(|limit| after >= limit);
     // When a job is stopped is for the real dblock to decide.
-    let (end, fate) = match run.end {
-        RunEnd::Succeeded => (JobEnd::Succeeded, Some(Fate::Succeeds { after })),
-        RunEnd::Failed if !has_timed_out => (JobEnd::Failed, Some(Fate::Fails { after })),
-        RunEnd::Failed | RunEnd::Interrupted => (JobEnd::Stopped, Some(Fate::Lasts)),
-        RunEnd::Running => (JobEnd::Running, Some(Fate::Lasts)),
+    let (end, behaviour) = match run.end {
+        RunEnd::Succeeded => (JobEnd::Succeeded, Some(JobBehaviour::Succeeds { after })),
+        RunEnd::Failed if !has_timed_out => (JobEnd::Failed, Some(JobBehaviour::Fails { after })),
+        RunEnd::Failed | RunEnd::Interrupted => (JobEnd::Stopped, Some(JobBehaviour::Lasts)),
+        RunEnd::Running => (JobEnd::Running, Some(JobBehaviour::Lasts)),
         RunEnd::NotExecuted => (JobEnd::NotExecuted, None),
     };
-    let states_due = !job.is_interval && run.by != Starter::OtherCommand && fate.is_some();
+    let states_due = !job.is_interval && run.by != Starter::OtherCommand && behaviour.is_some();
     let due = if states_due {
         run.due
     } else {
         script.due_at(start.life.start)
     };
     let (key, status) = (job.key.clone(), start.status);
-    script.jobs.get_mut(&key).expect("a job").fates.extend(fate);
+    script
+        .jobs
+        .get_mut(&key)
+        .expect("a job")
+        .behaviours
+        .extend(behaviour);
     script.facts.push((due, Fact::Run { key, end, status }));
 }
 

@@ -37,11 +37,11 @@ pub(super) struct Job {
     /// Whether `DBLOCK_DUE` names the due time of a run. That of an interval is no moment of cron's.
     pub has_calendar: bool,
     /// What the commands under its key do, in the order in which they begin.
-    pub fates: VecDeque<Fate>,
+    pub behaviours: VecDeque<JobBehaviour>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) enum Fate {
+pub(super) enum JobBehaviour {
     Succeeds {
         after: i64,
     },

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::alert::{Notification, Problem};
+use crate::alert::{Alert, Notification};
 use crate::health::{AlertSeverity, Diagnosis, Success};
 use crate::lock::Key;
 use crate::output::Screen;
@@ -71,20 +71,14 @@ impl AlertItem {
     /// `now` is this host's time of day.
     pub(super) fn of_notification(key: &Key, notification: &Notification, now: HostTime) -> Self {
         match notification {
-            Notification::Trouble(problem) => {
-                Self::of_problem(AlertEvent::Trouble, key, problem, now)
-            }
-            Notification::Reminder(problem) => {
-                Self::of_problem(AlertEvent::Reminder, key, problem, now)
-            }
+            Notification::Trouble(alert) => Self::of_alert(AlertEvent::Trouble, key, alert, now),
+            Notification::Reminder(alert) => Self::of_alert(AlertEvent::Reminder, key, alert, now),
             Notification::Recovered {
                 from,
                 success,
                 resolution,
             } => Self::of_recovery(key, from, success.as_ref(), resolution.as_deref(), now),
-            Notification::Missed(problem) => {
-                Self::of_problem(AlertEvent::Missed, key, problem, now)
-            }
+            Notification::Missed(alert) => Self::of_alert(AlertEvent::Missed, key, alert, now),
             Notification::Restarted { problem } => {
                 let name = Notification::RESTARTED;
                 let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
@@ -113,22 +107,22 @@ impl AlertItem {
         }
     }
 
-    fn of_problem(event: AlertEvent, key: &Key, problem: &Problem, now: HostTime) -> Self {
-        let diagnosis = &problem.diagnosis;
-        let command = problem.command.clone().map(|it| ("command", it));
-        let next_due = problem
+    fn of_alert(event: AlertEvent, key: &Key, alert: &Alert, now: HostTime) -> Self {
+        let diagnosis = &alert.diagnosis;
+        let command = alert.command.clone().map(|it| ("command", it));
+        let next_due = alert
             .next_due
             .map(|at| ("next due", moment_in_zone(at, now)));
         Self {
             event,
-            severity: problem.severity,
+            severity: alert.severity,
             key: Some(key.clone()),
             diagnosis: Some(diagnosis.kind.to_string()),
             summary: plain(&format!("{key}: {diagnosis}")),
             next_step: Some(diagnosis.advice()),
-            output: problem.output.clone(),
-            command: problem.command.as_deref().map(plain),
-            next_due: problem.next_due.and_then(rfc3339),
+            output: alert.output.clone(),
+            command: alert.command.as_deref().map(plain),
+            next_due: alert.next_due.and_then(rfc3339),
             facts: command.into_iter().chain(next_due).collect(),
             details: Some(diagnosis.clone()),
         }

@@ -265,7 +265,7 @@ fn start_of_day(at: i64) -> Option<ZonedDateTime> {
 mod tests {
     use super::*;
     use crate::cli::LanesArg;
-    use crate::health::{Diagnosis, NextStep, Trouble};
+    use crate::health::{Diagnosis, DiagnosisKind, NextStep};
     use crate::lock::{Cause, Ending, Entry, HOUR, Key, Skips, Token};
     use crate::views::history::timeline::tests;
 
@@ -353,7 +353,7 @@ mod tests {
         let runs = [entry(0, Ending::Timeout)];
         let timeline = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
         let diagnosis = Diagnosis {
-            kind: Trouble::Failing,
+            kind: DiagnosisKind::Failing,
             headline: "again".to_owned(),
             step: NextStep::Command("dblock run".to_owned()),
             effect: Some("on web-1".to_owned()),

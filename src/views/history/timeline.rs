@@ -7,7 +7,7 @@ use std::iter::successors;
 use std::time::Duration;
 
 use crate::cli::LanesArg;
-use crate::health::{Gravity, Overview, Trouble};
+use crate::health::{DiagnosisKind, Gravity, Overview};
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
 };
@@ -58,7 +58,7 @@ impl Glyph {
         }
     }
 
-    pub(super) fn of_trouble(trouble: Trouble) -> Self {
+    pub(super) fn of_trouble(trouble: DiagnosisKind) -> Self {
         match trouble.policy().gravity {
             Gravity::Deliberate => Self::Blocked,
             Gravity::Fault | Gravity::Over => Self::Broken,
@@ -167,7 +167,7 @@ pub(super) struct Lane<'a> {
     pub missed: Vec<i64>,
     /// The first and the last due time of each series of them.
     pub gaps: Vec<(i64, i64)>,
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<DiagnosisKind>,
 }
 
 impl Lane<'_> {

@@ -3,7 +3,7 @@
 
 use super::card::{short_cards, titles};
 use super::locks::{self, LockLine};
-use crate::health::{Diagnosis, Overview, Trouble};
+use crate::health::{Diagnosis, DiagnosisKind, Overview};
 use crate::lock::{Key, Waiter};
 use crate::output::screen::{Screen, Tone, max_width, width, without_colors, wrapped};
 use crate::output::table::{WHOLE, column, table};
@@ -160,7 +160,7 @@ impl<'a> Sections<'a> {
     fn summary(&self, screen: Option<Screen>) -> String {
         let overview = self.overview;
         let most = max_width(screen);
-        let kinds = Trouble::ALL.into_iter().filter_map(|kind| {
+        let kinds = DiagnosisKind::ALL.into_iter().filter_map(|kind| {
             let count = overview.count(kind);
             (count > 0).then(|| format!("{count} {kind}"))
         });

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 
 use super::host::Host;
 use super::idle::wait_until_idle;
-use super::script::{Call, Fact, Fate, Fault, Script, Step, TTL};
+use super::script::{Call, Fact, Fault, JobBehaviour, Script, Step, TTL};
 use super::start::Start;
 use super::store::Store;
 use crate::support::faketime::FalseClock;
@@ -24,7 +24,7 @@ struct Fleet<'a> {
     store: Store<'a>,
     hosts: Vec<Host>,
     faults: Vec<Fault>,
-    fates: BTreeMap<&'a str, VecDeque<Fate>>,
+    behaviours: BTreeMap<&'a str, VecDeque<JobBehaviour>>,
     now: i64,
     /// When something last happened. The jumps of time double from then on.
     stirred_at: i64,
@@ -48,7 +48,9 @@ pub(super) fn replay(
         store: Store::new(server, clock, now),
         hosts: script.hosts.iter().map(Host::new).collect(),
         faults: Vec::new(),
-        fates: jobs.map(|(key, job)| (&**key, job.fates.clone())).collect(),
+        behaviours: jobs
+            .map(|(key, job)| (&**key, job.behaviours.clone()))
+            .collect(),
         now,
         stirred_at: now,
         calls: 0,
@@ -209,8 +211,8 @@ impl Fleet<'_> {
         for start in &mut self.starts {
             // A run that the simulation did not have is a difference, however it ends.
             let next_fate = |key: &str| {
-                let fate = self.fates.get_mut(key).and_then(VecDeque::pop_front);
-                fate.unwrap_or(Fate::Succeeds { after: 1000 })
+                let behaviour = self.behaviours.get_mut(key).and_then(VecDeque::pop_front);
+                behaviour.unwrap_or(JobBehaviour::Succeeds { after: 1000 })
             };
             if start.watch_job(self.now, next_fate) {
                 self.stirred_at = self.now;

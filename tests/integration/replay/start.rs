@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Deserializer, Value};
 
-use super::script::{Call, Fact, Fate, JobEnd, Script};
+use super::script::{Call, Fact, JobBehaviour, JobEnd, Script};
 use crate::support::process::Process;
 use crate::support::running::Running;
 
@@ -29,7 +29,7 @@ struct RunningJob {
     began: i64,
     /// Its `DBLOCK_DUE`.
     due: Option<i64>,
-    fate: Fate,
+    behaviour: JobBehaviour,
     end: JobEnd,
 }
 
@@ -47,7 +47,11 @@ impl Start {
     }
 
     /// Notices that the job has begun or was stopped, and returns whether either is new.
-    pub(super) fn watch_job(&mut self, now: i64, next_fate: impl FnOnce(&str) -> Fate) -> bool {
+    pub(super) fn watch_job(
+        &mut self,
+        now: i64,
+        next_fate: impl FnOnce(&str) -> JobBehaviour,
+    ) -> bool {
         if let Some(job) = &mut self.job {
             let was_stopped = job.end == JobEnd::Running && !job.process.is_alive();
             if was_stopped {
@@ -63,7 +67,7 @@ impl Start {
             process: Process::printed(pid),
             began: now,
             due: due.trim().parse().ok().map(Timestamp::as_millisecond),
-            fate: next_fate(key),
+            behaviour: next_fate(key),
             end: JobEnd::Running,
         });
         true
@@ -79,18 +83,20 @@ impl Start {
 
     pub(super) fn job_ends_at(&self) -> Option<i64> {
         let job = self.running_job()?;
-        match job.fate {
-            Fate::Succeeds { after } | Fate::Fails { after } => Some(job.began + after),
-            Fate::Lasts => None,
+        match job.behaviour {
+            JobBehaviour::Succeeds { after } | JobBehaviour::Fails { after } => {
+                Some(job.began + after)
+            }
+            JobBehaviour::Lasts => None,
         }
     }
 
-    /// Makes the job exit as its fate says.
+    /// Makes the job exit as its behaviour says.
     pub(super) fn end_job(&mut self) {
         let job = self.job.as_mut().expect("a job");
-        let (signal, end) = match job.fate {
-            Fate::Succeeds { .. } => (Signal::SIGUSR1, JobEnd::Succeeded),
-            Fate::Fails { .. } | Fate::Lasts => (Signal::SIGUSR2, JobEnd::Failed),
+        let (signal, end) = match job.behaviour {
+            JobBehaviour::Succeeds { .. } => (Signal::SIGUSR1, JobEnd::Succeeded),
+            JobBehaviour::Fails { .. } | JobBehaviour::Lasts => (Signal::SIGUSR2, JobEnd::Failed),
         };
         job.process.signal(signal);
         job.end = end;

@@ -10,7 +10,7 @@ use crate::simulation::fleet::scheduler::SECOND;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
-enum Fate {
+enum JobBehaviour {
     Exits { after: i64, status: u8 },
     Hangs,
     CannotBeExecuted,
@@ -37,17 +37,17 @@ impl Player<'_> {
             end: RunEnd::Running,
             is_recorded: false,
         };
-        let fate = match process.length {
-            Some(after) => Fate::Exits { after, status: 0 },
-            None => self.fate_of(&run),
+        let behaviour = match process.length {
+            Some(after) => JobBehaviour::Exits { after, status: 0 },
+            None => self.behaviour_of(&run),
         };
         let mut report = Report::Started;
-        match fate {
-            Fate::Exits { after, status } => {
+        match behaviour {
+            JobBehaviour::Exits { after, status } => {
                 self.plan_job_end(process, self.now + after, Some(status))
             }
-            Fate::Hangs => {}
-            Fate::CannotBeExecuted => {
+            JobBehaviour::Hangs => {}
+            JobBehaviour::CannotBeExecuted => {
                 run.end = RunEnd::NotExecuted;
                 run.life.end = self.now;
                 report = Report::NotStarted(StartFault {
@@ -61,7 +61,7 @@ impl Player<'_> {
         report
     }
 
-    fn fate_of(&mut self, run: &Run) -> Fate {
+    fn behaviour_of(&mut self, run: &Run) -> JobBehaviour {
         let job = &self.jobs[run.job];
         let number = run.due / job.period;
         let is_idle = job.is_mostly_idle && number % 3 != 0;
@@ -76,7 +76,7 @@ impl Player<'_> {
                 Event::Fails { length, .. } if lasts(length) => status = 3,
                 Event::Flaps { length, .. } if lasts(length) && number % 2 == 0 => status = 3,
                 Event::CannotBeExecuted { length, .. } if lasts(length) && run.host == 0 => {
-                    return Fate::CannotBeExecuted;
+                    return JobBehaviour::CannotBeExecuted;
                 }
                 Event::BrokenRelease { length, .. } if lasts(length) && run.host == 0 => status = 3,
                 Event::GrowsSlower { length, .. } => {
@@ -88,12 +88,12 @@ impl Player<'_> {
                     after = length
                 }
                 Event::NextRunHangs { .. } if self.spent_events.insert(place) => {
-                    return Fate::Hangs;
+                    return JobBehaviour::Hangs;
                 }
                 _ => {}
             }
         }
-        Fate::Exits { after, status }
+        JobBehaviour::Exits { after, status }
     }
 
     fn plan_job_end(&mut self, process: &mut Process, at: i64, status: Option<u8>) {

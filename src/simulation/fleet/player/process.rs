@@ -257,7 +257,7 @@ impl Player<'_> {
     fn adapt_to_version(&self, host: usize, call: &mut Call) {
         if let (Version::V0_2_2, Call::FinishScheduled(due, ..)) = (self.scenario.hosts[host], call)
         {
-            due.course = crate::records::Course::Finished;
+            due.end_cause = crate::records::JobEndCause::Finished;
         }
     }
 

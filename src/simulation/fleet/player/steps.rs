@@ -24,7 +24,7 @@ impl Player<'_> {
         }));
     }
 
-    /// The other events show in calls, in the fates of jobs, or in [`Self::note_power_off`].
+    /// The other events show in calls, in the behaviours of jobs, or in [`Self::note_power_off`].
     pub(super) fn note_event(&mut self, event: &Event) {
         match *event {
             Event::StoreUnreachable { length } => self.note_fault(Fault::StoreUnreachable, length),

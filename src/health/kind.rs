@@ -1,6 +1,6 @@
 //! The kinds of trouble, and the one table that says how grave each is and when it is notified.
 //!
-//! What several kinds have in common is a column of [`Trouble::policy`], so a new kind cannot fall into
+//! What several kinds have in common is a column of [`DiagnosisKind::policy`], so a new kind cannot fall into
 //! a default that nobody chose for it. Other files name a kind only in a rule about that kind alone.
 
 use std::fmt;
@@ -9,7 +9,7 @@ use serde::Serialize;
 
 /// The kinds of trouble, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Trouble {
+pub(crate) enum DiagnosisKind {
     /// A job runs for much longer than usual, or is in a deadlock.
     Stuck,
     /// A lease has ended without a release.
@@ -89,7 +89,7 @@ pub(crate) struct Policy {
     pub quotes_output: bool,
 }
 
-impl Trouble {
+impl DiagnosisKind {
     /// Every kind. `Missed` is the least urgent, so a new kind before it has to be listed here.
     pub(crate) const ALL: [Self; Self::Missed as usize + 1] = [
         Self::Stuck,
@@ -141,7 +141,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DiagnosisKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.policy().name)
     }

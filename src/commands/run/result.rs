@@ -10,12 +10,12 @@ use crate::job::supervisor::Supervisor;
 use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
 use crate::output::Console;
 use crate::records::Condition;
-use crate::schedule::{Course, Due};
+use crate::schedule::{Due, JobEndCause};
 use crate::store::RunContext;
 use crate::system::signals;
 
 #[derive(Clone)]
-pub(super) struct Verdict {
+pub(super) struct RunResult {
     pub(super) ending: Ending,
     pub(super) exit: Exit,
     pub(super) succeeded: bool,
@@ -23,21 +23,21 @@ pub(super) struct Verdict {
     pub(super) reason: Option<String>,
     /// The number of the signal with which somebody has stopped the job.
     pub(super) stop_signal: Option<i32>,
-    pub(super) course: Course,
+    pub(super) end_cause: JobEndCause,
 }
 
-impl Verdict {
+impl RunResult {
     pub(super) fn of(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
-        let mut verdict = Self::of_job(spec, outcome, machine);
+        let mut result = Self::of_job(spec, outcome, machine);
         // Every caller of `--once` must get the same answer to whether the job is done.
         if spec.claim.condition == Some(Condition::Once) {
-            if verdict.succeeded {
-                verdict.exit = Exit::SUCCESS;
-            } else if verdict.exit.status() == Some(0) {
-                verdict.exit = Status::Busy.into();
+            if result.succeeded {
+                result.exit = Exit::SUCCESS;
+            } else if result.exit.status() == Some(0) {
+                result.exit = Status::Busy.into();
             }
         }
-        verdict
+        result
     }
 
     fn of_job(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
@@ -52,7 +52,7 @@ impl Verdict {
             succeeded: spec.plan.accepted.is_success(outcome),
             reason: spec.why_ended(outcome),
             stop_signal,
-            course: course(outcome, stop_signal),
+            end_cause: end_cause(outcome, stop_signal),
         };
         if !(plain.succeeded && machine.was_cut_short()) {
             return plain;
@@ -60,7 +60,7 @@ impl Verdict {
         Self {
             ending: Ending::Interrupted,
             succeeded: false,
-            course: Course::Interrupted,
+            end_cause: JobEndCause::Interrupted,
             reason: Some(format!(
                 "the job under \"{key}\" was told to stop, so it does not count as done"
             )),
@@ -91,7 +91,7 @@ impl Verdict {
     pub(super) fn note_in(&self, context: &mut RunContext, due: Option<&mut Due>) {
         context.details.stopped_by = self.stop_signal.map(signals::name);
         if let Some(due) = due {
-            due.course = self.course;
+            due.end_cause = self.end_cause;
         }
     }
 
@@ -131,16 +131,16 @@ impl Verdict {
     }
 }
 
-fn course(outcome: &Outcome, stop_signal: Option<i32>) -> Course {
+fn end_cause(outcome: &Outcome, stop_signal: Option<i32>) -> JobEndCause {
     match outcome {
         Outcome::NotStarted(_) | Outcome::Interrupted(_) | Outcome::Unproven(_) => {
-            Course::NeverBegan
+            JobEndCause::NeverBegan
         }
-        Outcome::Lost(..) => Course::Interrupted,
+        Outcome::Lost(..) => JobEndCause::Interrupted,
         Outcome::Ended(_) if matches!(stop_signal, Some(libc::SIGTERM | libc::SIGHUP)) => {
-            Course::Interrupted
+            JobEndCause::Interrupted
         }
-        Outcome::Ended(_) if stop_signal.is_some() => Course::Cancelled,
-        Outcome::Ended(_) | Outcome::Timeout(_) | Outcome::Unseen => Course::Finished,
+        Outcome::Ended(_) if stop_signal.is_some() => JobEndCause::Cancelled,
+        Outcome::Ended(_) | Outcome::Timeout(_) | Outcome::Unseen => JobEndCause::Finished,
     }
 }
