@@ -27,8 +27,8 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     let why = match outer.and_then(|outer| outer.place.as_ref()) {
         Some(place) => match place.read(&owner) {
             Reading::Held(record, left) => {
-                // The job may have been started by a dblock that wrote only the table, and
-                // knew no fence but MySQL's.
+                // An older dblock may have started the job. It recorded only the table, and supported
+                // only MySQL's fence.
                 let from_table = || store::fence(record.table.as_ref()?, &record.grant);
                 let fence = record.fence.or_else(from_table);
                 return held(session.console, args, &record.grant, left, fence);

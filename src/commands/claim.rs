@@ -27,7 +27,7 @@ use crate::system::{clock, signals};
 /// How often to repeat the waiting message.
 const REMINDER: Duration = Duration::from_secs(30);
 
-/// For how long the ages in a key's rows pass for current.
+/// How long after reading a key's rows their ages still count as current.
 const CURRENT: Duration = Duration::from_secs(1);
 
 /// The lock options as plain values.
@@ -83,7 +83,7 @@ impl Claim {
         }
     }
 
-    /// Adds the condition of `--once` or `--order`. The former waits, unless told otherwise.
+    /// Adds the condition of `--once` or `--order`. `--once` waits for the lock by default.
     pub(super) fn with_condition(mut self, condition: Option<Condition>) -> Self {
         self.condition = condition;
         if condition == Some(Condition::Once) && !self.has_wait_option {
@@ -131,7 +131,7 @@ impl Claim {
         events: &mut Events,
         console: Console,
     ) -> io::Result<Obtained> {
-        // The turn ends on return, after a start that runs nothing has disconnected.
+        // `turns` is dropped on return, so a start that runs nothing disconnects before its turn ends.
         let (due, mut turns, on_outage) = match start {
             Some(start) => (Some(start.due), start.turns, Some(start.on_outage)),
             None => (None, None, None),
@@ -216,7 +216,7 @@ struct WaitingCommand<'a, 'start> {
     remind_at: Option<Tick>,
     was_failing: bool,
     has_wait_option: bool,
-    /// Whether it waits for an unreachable store without having been asked to.
+    /// Whether this is a scheduled start, which waits for an unreachable store by default.
     is_scheduled: bool,
     /// Whether a person is waiting without having asked to, and needs a reason at once.
     is_manual: bool,
@@ -226,8 +226,8 @@ struct WaitingCommand<'a, 'start> {
 }
 
 impl WaitingCommand<'_, '_> {
-    /// Describes the wait for a busy key. A waiter does not wake up to read the key for this: it would
-    /// lose its place in the server's queue.
+    /// Describes the wait for a busy key from the rows last seen. Reading them again would cost the
+    /// waiter its place in the server's queue.
     fn busy_line(&self, machine: &Acquisition, now: Tick) -> String {
         let ago = now - machine.holders_seen_at();
         let obstacle = if ago <= CURRENT {

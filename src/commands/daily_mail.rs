@@ -1,4 +1,4 @@
-//! Limits what cron mails about a lasting cause: this host says so once, and again each day.
+//! Limits cron's mail about a lasting problem, such as an outage: this host reports it once a day.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -15,12 +15,12 @@ use crate::system::moment::HostTime;
 
 pub(super) const REMARK: &str = "while that lasts, this host says so once a day";
 
-/// The file that has the last start which has reported a cause.
+/// A state file with the time of the last start that reported the problem.
 pub(super) struct DailyMail {
     file: StateFile,
 }
 
-/// Whether a start is the one to report a cause.
+/// Whether this start reports the problem.
 pub(super) enum MailRole {
     Reports,
     StaysSilent,
@@ -36,16 +36,16 @@ impl DailyMail {
         Self::about(prefix, host, format!("{} {key}", store.identity()))
     }
 
-    /// Returns the limit for a command without a schedule, unless a person is looking. It goes by what
-    /// the line says about its store, because the settings may be broken.
+    /// Returns the mail limit for an unscheduled command, or `None` if a person is watching. The file
+    /// is named after the line's store options, because the settings may be broken.
     pub(super) fn of_line(prefix: &str, subject: &dyn Display, session: &Session) -> Option<Self> {
         let is_mailed = session.console.is_unattended();
         let subject = format!("{} {subject}", session.sources.choice_of_store());
         is_mailed.then(|| Self::about(prefix, &config::claimant(&[], None).host, subject))
     }
 
-    /// Returns whether cron has mailed the cause within a day. `period` is the time between two starts,
-    /// or zero if that is unknown.
+    /// Returns whether cron has mailed the problem within the last day. `period` is the time between
+    /// two starts, or zero if unknown.
     pub(super) fn is_sent(&self, started: HostTime, period: Duration) -> bool {
         let last = self
             .file
@@ -53,7 +53,8 @@ impl DailyMail {
         last.is_some_and(|last| !is_a_day_after(started, last, period))
     }
 
-    /// Notes a start that has met the cause. Returns `None` if it cannot be noted.
+    /// Decides whether this start reports the problem, and records the time if so. Returns `None` if
+    /// the file cannot be written.
     pub(super) fn role_of(&self, started: HostTime, period: Duration) -> Option<MailRole> {
         if self.is_sent(started, period) {
             return Some(MailRole::StaysSilent);
@@ -62,7 +63,7 @@ impl DailyMail {
         is_noted.then_some(MailRole::Reports)
     }
 
-    /// Notes that the cause has gone, so that the next one is reported at once.
+    /// Records that the problem is over, so that the next one is reported at once.
     pub(super) fn reset(&self) {
         self.file.remove();
     }

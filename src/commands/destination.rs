@@ -31,7 +31,7 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
         .map_err(|error| ConfigError::Config(format!("cannot write {}: {error}", path.display())))
 }
 
-/// Puts a new file in the place of whatever has its name.
+/// Writes a temporary file and renames it over `path`.
 pub(super) fn exchange(path: &Path, text: &str) -> io::Result<()> {
     let mut beside = path.as_os_str().to_owned();
     beside.push(format!(".{}.tmp", std::process::id()));

@@ -54,7 +54,7 @@ fn create_tables(session: &mut Session, patience: Duration) -> Result<Initialize
     }
 }
 
-/// Says what has been done, and what is still missing. Locks work, so neither changes the status.
+/// Reports what was done and what is still missing. The exit status is unaffected, because locks work.
 fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> {
     let console = session.console;
     let settings = session.settings()?;
@@ -89,7 +89,7 @@ fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> 
     Ok(())
 }
 
-/// Returns the schema of the configured store if that has tables, or else of any store that has.
+/// Returns the configured store's schema. If that store has no tables, falls back to any store with tables.
 fn schema(session: &mut Session) -> Result<String, ConfigError> {
     let settings = session.settings_if_any()?;
     if let Some(schema) = settings.and_then(|settings| settings.endpoint.schema()) {

@@ -18,7 +18,7 @@ use crate::views::metrics::{NamedKey, render, render_outage};
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     let (text, outage) = match collect(&mut session, args) {
         Ok(text) => (text, None),
-        // The last good file would keep every alert quiet.
+        // Write the outage to the file. With the last good metrics left in place, no alert would fire.
         Err(error) if is_outage(&error) => {
             let previous = args.output.as_deref().and_then(previous_text);
             let text = render_outage(&previous.unwrap_or_default(), clock::host_time());
@@ -37,7 +37,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
         mail.inspect(DailyMail::reset);
         return written.map(|()| Exit::SUCCESS);
     };
-    // Only a file that tells of the outage can stand in for the mail.
+    // Limit cron's mail only if the outage was written to the metrics file.
     let mail = mail.filter(|_| written.is_ok());
     daily_mail::warn(mail.as_ref(), session.console, &error);
     Ok(Exit::of(&error))

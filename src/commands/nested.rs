@@ -23,7 +23,7 @@ pub(super) fn enclosing_lease(
     }
     let held = match settings {
         Some(settings) => held_in_store(&candidates, claim, settings)?,
-        // No other store can be meant, so the lease files are trusted.
+        // No store is configured, so the command must mean the enclosing job's. Trust the lease files.
         None => held_by_lease_file(&candidates, claim),
     };
     held.map(|held| held.enter(claim, reentrant)).transpose()

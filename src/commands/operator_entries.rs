@@ -1,8 +1,8 @@
 //! What `block`, `unblock`, `retire` and `resolve` add to the history.
 //!
-//! The last two end a key's trouble that way. Hosts of earlier versions have to see that too, or their
-//! alerts would bring the trouble back. So an expired lease moves to the history, as with `gc`, and a
-//! further entry follows the failures.
+//! `retire` and `resolve` end a key's trouble through the history. Hosts with earlier versions must
+//! see that the trouble has ended, or they would alert again. So an expired lease moves to the
+//! history, as with `gc`, and a new entry is added after the failures.
 
 use anyhow::Error;
 
@@ -33,8 +33,8 @@ pub(super) fn record_command(
     })
 }
 
-/// Adds an entry after a key's last one, even within the same millisecond. `make` gets the grant of
-/// that one, because every version takes the token of the last entry for that of the last lease.
+/// Adds an entry that sorts after the key's last entry, even within the same millisecond. `make` gets
+/// the last entry's grant, because every version reads the last lease's token from the last entry.
 /// `now` is the store's time, if the caller has just read it.
 pub(super) fn record_next(
     session: &mut Session,

@@ -55,7 +55,7 @@ impl<'a> BlockerProbe<'a> {
         }
     }
 
-    /// Returns when to call it again.
+    /// Advances the probe, and returns when to call this method again.
     pub(super) fn advance(&mut self, asking_since: Option<Tick>, console: Console) -> Option<Tick> {
         let now = clock::now();
         match &self.phase {

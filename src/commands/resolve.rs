@@ -62,7 +62,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
         console.warn(&"nothing was resolved: not confirmed");
         return Ok(Status::Usage.into());
     }
-    // The question may have stood for a while.
+    // Read again, because the user may have taken a while to confirm.
     let newer = asks.then(|| read(&mut session, &filter)).transpose()?;
     let latest = newer.as_ref().unwrap_or(&overview);
     let mut is_one_running = !running.is_empty();

@@ -71,7 +71,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     Ok(Exit::SUCCESS)
 }
 
-/// Returns the last missed due times if no alert has reported them. They go with the schedule.
+/// Returns the last missed due times if no alert has reported them. Retiring deletes them with the schedule.
 fn unreported_gap(session: &mut Session, key: &Key) -> Result<Option<Missed>, Error> {
     let schedules = session.optional(|store| store.logbooks(Some(key)))?;
     Ok(schedules

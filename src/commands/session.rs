@@ -25,7 +25,7 @@ pub(super) struct Session {
     replica_reads: ReplicaReads,
     /// The warning that the last answer came from a replica.
     pub(super) replica_warning: Option<String>,
-    /// Whether the command redraws the screen, and so has to show that warning itself.
+    /// Whether the command redraws the screen, and so has to show `replica_warning` itself.
     pub(super) redraws: bool,
     settings: Option<Arc<Settings>>,
     store: Option<OpenStore>,
@@ -240,7 +240,8 @@ impl Session {
         Ok(lock::skipped_in_a_row(&counters, last_grant(&held, &ended)))
     }
 
-    /// Releases a lease. If the row is gone after an attempt of unknown outcome, that one worked.
+    /// Releases a lease. If an attempt's outcome is unknown and the retry finds the row gone, the
+    /// release counts as successful.
     pub(super) fn give_back(
         &mut self,
         grant: &Grant,
@@ -258,7 +259,7 @@ impl Session {
     }
 }
 
-/// Returns the key of a command that clap has made sure to have one.
+/// Returns the key of a command for which clap already requires one.
 pub(super) fn required_key(args: &KeyArgs) -> Result<&Key, Error> {
     let missing = || ConfigError::Usage("a key is required".to_owned());
     Ok(args.get().ok_or_else(missing)?)

@@ -12,7 +12,7 @@ use crate::store::Limits;
 
 /// This is only a hint, so a slow store must not hold the command up.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
-/// The keys that begin with another follow it in the store's order.
+/// Number of rows to read. Few are needed, because keys such as `report-5bb2` sort right after `report`.
 const ROWS: u32 = 100;
 
 pub(super) fn warn_if_shortened(key: &Key, settings: &Settings, console: Console) {

@@ -15,9 +15,9 @@ use crate::exit::Exit;
 use crate::system::simulated::with_host;
 
 thread_local! {
-    /// Cron repeats its lines, and to parse one takes longer than to run it.
+    /// Caches parsed command lines. Cron repeats its lines, and parsing one takes longer than running it.
     static PARSED: RefCell<HashMap<Vec<String>, Arc<Invocation>>> = RefCell::default();
-    /// So does reading the settings. They are kept by URL.
+    /// Caches the settings by URL, because reading them is slow too.
     static SETTINGS: RefCell<HashMap<String, Arc<Settings>>> = RefCell::default();
 }
 

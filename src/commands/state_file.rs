@@ -10,13 +10,13 @@ use super::destination::exchange;
 use crate::config;
 
 pub(super) struct StateFile {
-    /// Where it may be, the best place first.
+    /// The file's possible paths, in order of preference.
     paths: Vec<PathBuf>,
 }
 
 impl StateFile {
-    /// Returns the file about the first of the `subjects`. It is also looked for under the others.
-    /// The names are a stored format.
+    /// Returns the file named after the first of the `subjects`, with the other subjects as fallback
+    /// names. The names are a stored format.
     pub(super) fn about(prefix: &str, host: &str, subjects: &[String]) -> Self {
         let mut paths = Vec::new();
         for subject in subjects {
@@ -65,7 +65,8 @@ impl StateFile {
             exchange(path, &format!("{line}\n"))
         };
         self.paths.iter().any(|path| {
-            // On a full disk, the old copy would hide the one in the next place.
+            // Remove the old copy if the write fails, as on a full disk. It would hide the copy at
+            // the next path.
             write(path)
                 .inspect_err(|_| drop(fs::remove_file(path)))
                 .is_ok()
@@ -83,7 +84,8 @@ impl StateFile {
     }
 }
 
-/// In a shared directory, another user's file must not silence this one's messages.
+/// Reads a file only if this user owns it. In a shared directory, another user's file must not
+/// suppress this user's messages.
 fn own_text(path: &Path) -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.files.get(path).cloned());

@@ -51,7 +51,8 @@ impl CheckResult {
     fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
         if let Some(diagnosis) = diagnosis {
             text += &format!(": {}, {}", diagnosis.kind, diagnosis.headline);
-            // The line cannot contain a bar, and replacing it would change the command.
+            // A `|` starts the performance data in a plug-in's output. Commands that contain one are
+            // dropped, because replacing the character would change them.
             let mut diagnosis = diagnosis.clone();
             diagnosis
                 .follow_ups
@@ -81,7 +82,7 @@ impl CheckResult {
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             }
         }
-        // The alarms need no history, but "no problems" would claim more than them.
+        // The alarms do not need the history, but "no problems" would imply that it was checked too.
         if let Some(unread) = &overview.unread {
             self.add(Level::Ok, format!("not checked: {unread}"), None);
         }

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use crate::lock::{Holder, Key, Waiter};
 
-/// A holder whose job waits for a key that cannot become free before the holder's own does.
+/// A holder whose job waits for a second key, which cannot become free until the holder releases the first.
 #[derive(Clone, Debug)]
 pub(crate) struct Deadlock {
     pub holder: Holder,
@@ -12,8 +12,8 @@ pub(crate) struct Deadlock {
 }
 
 impl Deadlock {
-    /// Returns the keys that are part of a cycle. A key with several slots is not: its waiter may
-    /// get another one.
+    /// Returns the keys that are part of a cycle. Keys with several slots are skipped, because the
+    /// waiter may get another slot.
     pub(crate) fn find(rows: &[Holder], waiters: &HashMap<Key, Vec<Waiter>>) -> HashMap<Key, Self> {
         let is_awaited = |row: &&Holder| {
             let excludes_waiters = row.slots == 1 || row.is_shared();

@@ -8,7 +8,7 @@ use crate::output::text::plain;
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NextStep {
-    /// It is meant to be copied, and so must not be cut or wrapped.
+    /// A command for the user to copy, so it must not be truncated or wrapped.
     Command(String),
     Sentence(String),
 }
@@ -23,9 +23,9 @@ impl fmt::Display for NextStep {
 /// What to do after the first step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FollowUp {
-    /// A word or two that lead to it.
+    /// A word or two that introduce the step.
     pub label: &'static str,
-    /// The same as a clause, if it belongs even into a message of one line.
+    /// The label as a clause, for one-line messages. If `None`, those messages omit the step.
     condition: Option<&'static str>,
     pub step: NextStep,
     pub effect: Option<String>,
@@ -41,7 +41,7 @@ impl FollowUp {
         }
     }
 
-    /// Returns a command for which a message of one line has no room.
+    /// Returns a follow-up command that is shown on the key's card, but not in one-line messages.
     pub(super) fn only_on_card(label: &'static str, command: String) -> Self {
         Self {
             label,
@@ -111,8 +111,8 @@ impl Diagnosis {
         self
     }
 
-    /// Returns the step and its effect, for a message of one line. A shell refuses the
-    /// parentheses if they are copied with a command.
+    /// Returns the step and its effect, for a one-line message. The effect is in parentheses, so a
+    /// shell reports a syntax error if the user pastes it along with the command.
     pub(crate) fn advice(&self) -> String {
         let mut remarks = Vec::from_iter(self.effect.clone());
         for FollowUp {

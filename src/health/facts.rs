@@ -37,15 +37,15 @@ impl<'a> Facts<'a> {
             .or_else(|| self.schedule?.job.records.last_duration())
     }
 
-    /// Returns the oldest run in progress, if it has taken much longer than usual in the eyes of
-    /// earlier versions. Version 0.2.1 calls any such run STUCK.
+    /// Returns the oldest run in progress, if it has taken much longer than usual. "Usual" is
+    /// computed as in earlier versions: 0.2.1 reports any such run as STUCK.
     pub(crate) fn slow_run(&self) -> Option<&Holder> {
         let usual = self.past.earlier_view.usual;
         self.run_beyond(usual.or_else(|| self.schedule?.job.records.last_duration()))
     }
 
-    /// Returns a slow run that nothing explains: no recent success of about its length, no runs that
-    /// were merely stopped early, and no `--timeout` of its own.
+    /// Returns a slow run, unless a recent success took about as long, the earlier runs were short
+    /// only because they were stopped, or the run has its own `--timeout`.
     pub(crate) fn stuck_run(&self) -> Option<&Holder> {
         let run = self.slow_run().and(self.run_beyond(self.usual()))?;
         is_too_long(run, self.longest_success()).then_some(run)
@@ -91,7 +91,8 @@ impl<'a> Facts<'a> {
             .is_some_and(|state| state.job.due_at() <= state.job.now)
     }
 
-    /// Returns the due time of the next run. It has passed only if its first start is still expected.
+    /// Returns the due time of the next run. This is in the past only if the first start for that due
+    /// time is still expected.
     pub(crate) fn next_due(&self) -> Option<StoreTime> {
         let job = &self.schedule?.job;
         let has_had_its_chance =
@@ -122,8 +123,8 @@ impl<'a> Facts<'a> {
             .is_some()
     }
 
-    /// Returns whether a job with such a mismatch is idle, and has let two due times and their grace pass.
-    /// The mismatch alone may explain the loss of one.
+    /// Returns whether a job with a confirmed mismatch is idle and has missed two due times, grace
+    /// included. The mismatch alone could explain one missed due time.
     pub(crate) fn has_stopped_with_mismatch(&self) -> bool {
         let has_stopped = |state: &ScheduleState| {
             state.job.failed_at().is_none() && self.has_missed_its_chance_after(state.job.due_at())
@@ -163,7 +164,7 @@ impl<'a> Facts<'a> {
         rows.max_by_key(|row| row.held)
     }
 
-    /// Returns a row that would turn a new run away.
+    /// Returns a row that would keep a new run from acquiring the lock.
     pub(crate) fn obstacle(&self) -> Option<&Holder> {
         self.oldest_row(|row| !matches!(row.state, State::Done | State::Expired))
     }
@@ -209,8 +210,8 @@ impl<'a> Facts<'a> {
         self.schedule?.job.host_of_only_run()
     }
 
-    /// Returns when a person has resolved the last trouble, and `by WHOM: WHY`. Not every store has a
-    /// history, and not every key a schedule.
+    /// Returns when the last trouble was resolved, and the text `by WHOM: WHY`. Checks both the
+    /// history and the schedule, because either may be missing.
     pub(crate) fn resolution(&self) -> Option<(StoreTime, String)> {
         if let Some(entry) = &self.past.resolution {
             let (by, why) = (at_host(&entry.claimant), entry.why_resolved()?);

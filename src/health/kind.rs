@@ -39,7 +39,7 @@ pub(crate) enum Gravity {
     Over,
 }
 
-/// What a kind of trouble says of the job's runs. That decides which causes can inhibit its alarm.
+/// How a kind of trouble shows in the job's runs. The symptom decides which causes can inhibit the alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Symptom {
     /// A run has ended without a success.
@@ -65,8 +65,9 @@ pub(crate) enum AlertSeverity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Alerting {
     Always,
-    /// Only while the job is overdue, because one late renewal is not worth a message. Nor does
-    /// it count as a change from other trouble: a job in trouble is late during each retry.
+    /// Only while the job is overdue, because one late renewal is not worth a message. Being late
+    /// does not count as a change from other trouble either: a job in trouble is late during each
+    /// retry.
     IfOverdue,
     /// Only if the mismatch is current or has recurred, and not for one extra start.
     IfConfirmed,
@@ -85,7 +86,7 @@ pub(crate) struct Policy {
     /// Whether a diagnosis of this critical kind may be only a warning. The other kinds are sent with
     /// a lower severity only during maintenance, and after a restore.
     pub may_be_warning: bool,
-    /// Whether the last lines of the job show the cause, and are shown with it.
+    /// Whether to show the job's last lines of output with the diagnosis, because they explain it.
     pub quotes_output: bool,
 }
 

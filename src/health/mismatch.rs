@@ -1,4 +1,4 @@
-//! The words for a mismatch between `--every`, the scheduler and the hosts.
+//! The messages that describe a mismatch between `--every`, the scheduler and the hosts.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::records::variants::Suspicion;
 use crate::schedule::{Due, Mismatch, Remarks, SkipReason, Warning};
 use crate::system::moment::HostTime;
 
-/// Returns what is wrong, and the next step. `old_host` would refuse `--grace`.
+/// Returns the problem and the next step. `old_host` is a host whose dblock is too old for `--grace`.
 pub(super) fn describe(
     mismatch: &Mismatch,
     old_host: Option<&str>,
@@ -20,7 +20,8 @@ pub(super) fn describe(
     (problem, with_upgrade_note(step, old_host))
 }
 
-/// Completes advice to add `--grace`. On a host that refuses the option, the job would stop running.
+/// Adds "upgrade dblock first" to advice that mentions `--grace`. An old dblock rejects that option,
+/// so the job would stop running on `old_host`.
 pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> String {
     match old_host {
         Some(host) if advice.contains("--grace") => {
@@ -30,7 +31,7 @@ pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> Strin
     }
 }
 
-/// Returns both readings of two commands that may be one job, and what to do in each case.
+/// Describes two commands that may be one job or two, and says what to do in each case.
 pub(crate) fn suspicion(suspicion: &Suspicion) -> (String, String) {
     let [one, other] = describe_jobs(&suspicion.jobs);
     let mut problem =
@@ -120,7 +121,7 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
             "they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
         ));
     }
-    // A start that is nearly a day late is rather an early one, or an extra one.
+    // A start that looks nearly a day late is more likely an early start or an extra one.
     let may_be_late = (60..20 * 3600).contains(&delay.as_secs());
     let is_only_late = are_late && may_be_late;
     if !is_only_late {

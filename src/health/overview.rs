@@ -21,7 +21,7 @@ pub(crate) struct Overview {
     pub rows: Vec<Holder>,
     /// The schedules, sorted by key.
     pub schedules: Vec<ScheduleState>,
-    /// Keys that the user named, but that have neither.
+    /// Keys that the user named, but that have neither a row nor a schedule.
     pub free: Vec<Key>,
     /// Whether the user has asked for some of the locks only.
     pub is_filtered: bool,
@@ -31,7 +31,7 @@ pub(crate) struct Overview {
     pub held_elsewhere: HashSet<Key>,
     /// The waiters, in order of arrival.
     pub waiters: HashMap<Key, Vec<Waiter>>,
-    /// Those on the host that the user has asked about, sorted by key.
+    /// The waiters on the host given with `--host`, sorted by key.
     pub waiters_of_host: Vec<Waiter>,
     pub deadlocks: HashMap<Key, Deadlock>,
     /// How many attempts gave up since the key was last granted.
@@ -51,7 +51,8 @@ pub(crate) struct Overview {
 }
 
 impl Overview {
-    /// Joins the rows and the schedules that a store has listed. A server may sort by other rules.
+    /// Builds an overview from the store's rows and schedules. Sorts them again, because the server
+    /// may use a different collation.
     pub(crate) fn of_lock_table(mut rows: Vec<Holder>, mut schedules: Vec<ScheduleState>) -> Self {
         rows.sort_unstable_by(|a, b| {
             (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot))
@@ -147,7 +148,7 @@ impl Overview {
             .any(|row| row.state == State::Blocked)
     }
 
-    /// Returns the first end of a block, if every job that is scheduled or running is blocked.
+    /// Returns when the first block expires, if every scheduled or running job is blocked.
     pub(crate) fn end_of_general_block(&self) -> Option<HostTime> {
         let held = self
             .rows

@@ -17,7 +17,7 @@ const ENOUGH: usize = 3;
 /// A successful run.
 #[derive(Clone, Debug)]
 pub(crate) struct Success {
-    /// Its end.
+    /// When the run ended.
     pub at: StoreTime,
     pub host: String,
     pub took: Option<Duration>,
@@ -28,22 +28,22 @@ pub(crate) struct Success {
 pub(crate) struct Past {
     /// The last run. May be omitted if it adds nothing to `success`.
     pub last: Option<Box<Entry>>,
-    /// The working directory of that run, if it was recorded.
+    /// The working directory of the last run, if it was recorded.
     pub directory: Option<String>,
     pub details: RunDetails,
-    /// Whether that run is known to have had a due time.
+    /// Whether the last run is known to have had a due time.
     pub was_scheduled: bool,
     /// The entry of `dblock resolve`, if no run has ended since.
     pub resolution: Option<Box<Entry>>,
     pub success: Option<Success>,
-    /// The median length of the last successes that nobody has stopped.
+    /// The median duration of the recent successes, not counting runs that were stopped.
     pub usual: Option<Duration>,
     /// The longest recent success.
     pub longest: Option<Duration>,
     /// How many runs in a row have had no success, and the end of the first of them.
     pub failures: u32,
     pub failing_since: Option<StoreTime>,
-    /// How many of those were interrupted.
+    /// How many of the `failures` were interrupted runs.
     pub interruptions: u32,
     /// The beginning and the end of the last run that could not keep its lease.
     pub last_loss: Option<(StoreTime, StoreTime)>,
@@ -59,13 +59,14 @@ pub(crate) struct Past {
     pub since_scheduled_success: Vec<Entry>,
 }
 
-/// Where versions before 0.2.3 read the same history differently. An alert must not report the end
-/// of a trouble that they would report again.
+/// What versions before 0.2.3 conclude from the same history. An alert must not report a recovery if
+/// a host with such a version would then report the trouble again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct EarlierView {
-    /// They count the runs that were stopped.
+    /// The usual duration of a run. Earlier versions include runs that were stopped.
     pub usual: Option<Duration>,
-    /// They take a loss that was recorded after a later run's success for the last run.
+    /// Whether the last run failed. Earlier versions treat a lost lease as the last run if the loss
+    /// was recorded after a later run's success.
     pub has_failed: bool,
 }
 
@@ -113,7 +114,7 @@ impl Past {
         has_such_ending || self.details.stopped_by.is_some()
     }
 
-    /// Returns how many of the runs without a success had a result of their own.
+    /// Returns how many of the `failures` were not interruptions.
     pub(super) fn own_failures(&self) -> u32 {
         self.failures - self.interruptions
     }
@@ -134,7 +135,7 @@ impl Past {
             .chain(runs.take_while(|entry| entry.failed()).skip(1))
     }
 
-    /// Like [`Self::of`], with what else the history has about these runs.
+    /// Like [`Self::of`], but also uses the recorded context of each run, such as its working directory.
     pub(crate) fn with_contexts(
         entries: &[Entry],
         successes: &[Entry],
@@ -202,8 +203,8 @@ fn runs<'a>(
     entries.iter().rev().filter(counts)
 }
 
-/// Returns whether an interrupted run was followed by a success in its slot. A holder that was frozen
-/// records its loss only when it wakes up, which may be after that.
+/// Returns whether an interrupted run was followed by a success in its slot. A frozen holder records
+/// its lost lease only when it wakes up, which may be after the next run has succeeded.
 fn is_overtaken(entry: &Entry, successes: &[Entry]) -> bool {
     let follows = |success: &Entry| {
         success.grant.slot == entry.grant.slot && success.grant.token > entry.grant.token

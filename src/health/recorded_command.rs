@@ -4,10 +4,10 @@
 use crate::lock::Owner;
 use crate::system::shell::{self, quote};
 
-/// From this version on, a run records its directory only if its recorded command repeats it.
+/// From this version on, a run records its directory only if the recorded command is enough to rerun the job.
 const VOUCHES_FOR_COMMANDS: [u8; 3] = [0, 2, 2];
 
-/// Returns whether a recorded command would repeat its job. `owner` is that of a run that has
+/// Returns whether a recorded command would rerun the same job. `owner` must belong to a run that
 /// recorded its directory.
 pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
     if is_exact(job) {

@@ -12,7 +12,7 @@ pub(crate) struct JobIdentity {
     pub command: String,
     /// The host's name, without its domain.
     pub host: String,
-    /// The schema that the URL names. dblock ignores it, so it separates no locks.
+    /// The schema that the URL names. dblock ignores it, so URLs that differ only there share their locks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub schema: Option<String>,
 }

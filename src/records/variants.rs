@@ -57,7 +57,7 @@ pub(crate) struct Suspicion {
     /// The due time at which it arose, and the last one that has confirmed it.
     pub first: HostTime,
     pub last: HostTime,
-    /// The start that has printed it, if one has.
+    /// The time of the start that has printed this suspicion, if any.
     pub(super) printed: Option<HostTime>,
     /// Checksums of the recipients that `dblock alert` has notified. Their ledgers cannot hold this,
     /// because version 0.2.1 would remove it.

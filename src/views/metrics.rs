@@ -128,7 +128,7 @@ fn severities(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
     )
 }
 
-/// Returns the misses of the named keys, and of those that have missed last.
+/// Returns the misses of the named keys, and of the keys with the latest misses.
 fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let schedules = overview.schedules.iter();
     let misses = schedules.filter_map(|schedule| Some((schedule.job.key(), schedule.missed()?)));

@@ -1,4 +1,4 @@
-//! The two files of an alert line on its host.
+//! The two state files that a `dblock alert` line keeps on its host.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,13 +10,14 @@ use crate::output::Console;
 use crate::store::Endpoint;
 use crate::system::moment::HostTime;
 
-/// Exists once `store-down` was sent, and until `store-up` is. Earlier versions read
-/// it too, so it can hold nothing but the outage's beginning.
+/// A file that exists from the `store-down` alert until the `store-up` alert. Earlier versions read
+/// the file too, so it must contain only the outage's start time.
 pub(super) struct OutageMark(StateFile);
 
 impl OutageMark {
-    /// The mark is named after the `store`. If the settings are too broken to show one, it is named
-    /// after what the line says about it, so a line that works again has to look for both.
+    /// The file is named after `store`. If broken settings leave the store unknown, the name comes
+    /// from the line's store options instead. Once the settings are fixed, both names have to be
+    /// checked.
     pub(super) fn of(
         recipient: &Recipient,
         store: Option<&dyn Endpoint>,
@@ -40,7 +41,7 @@ impl OutageMark {
         ))
     }
 
-    /// Returns the beginning of the outage that was sent, if there is one.
+    /// Returns the start time of the reported outage, if there is one.
     pub(super) fn since(&self) -> Option<HostTime> {
         self.0
             .read(|text| text.parse().ok().map(HostTime::from_unix_millis))
@@ -80,8 +81,8 @@ fn parse(text: &str) -> Option<StoredMemory> {
     serde_json::from_str(text).ok()
 }
 
-/// Has the line's [`HostMemory`]. Without that the line only knows fewer causes, so a file that cannot
-/// be read or written is no error.
+/// Stores the alert line's [`HostMemory`]. Read and write errors are ignored: without the file,
+/// alerts are still sent, but dblock can identify fewer causes.
 pub(super) struct MemoryFile {
     file: StateFile,
     prefix: String,
@@ -89,7 +90,8 @@ pub(super) struct MemoryFile {
 }
 
 impl MemoryFile {
-    /// The file is named after the server, and also after the database if another has taken that name.
+    /// The file is named after the server. If another database on that server already uses the file,
+    /// the name includes the database too.
     pub(super) fn of(recipient: &Recipient, settings: &Settings) -> Self {
         let prefix = format!("{}-memory", recipient.key);
         let place = Place {
@@ -126,7 +128,7 @@ impl MemoryFile {
         placed.filter(|(place, _)| is_other(place)).collect()
     }
 
-    /// Returns whether it could be written.
+    /// Returns whether the file could be written.
     pub(super) fn write(&self, memory: &HostMemory) -> bool {
         let stored = StoredMemory {
             memory: memory.clone(),

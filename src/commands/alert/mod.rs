@@ -84,7 +84,7 @@ struct Host {
     session: Session,
     recipient: Recipient,
     outage_mark: OutageMark,
-    /// The file is named after the store, so broken settings have none.
+    /// `None` if the settings are broken, because the file is named after the store.
     memory_file: Option<MemoryFile>,
     lock: Option<LedgerLock>,
     started: Tick,
@@ -155,7 +155,7 @@ impl Host {
     ) -> Result<Option<Exit>, Error> {
         let key = self.recipient.key.clone();
         let mut plan = self.read_and_plan(round, filter)?;
-        // The lease of a host that has died with the lock is taken over, or it would stay in `status`.
+        // Also take the lock if a dead host has left its lease behind, or that lease would stay in `status`.
         if let Plan::Changes(changes) = &mut plan
             && (round.needs_lock(changes) || !self.session.rows(&key)?.is_empty())
         {
@@ -187,7 +187,7 @@ impl Host {
         filter.former_keys = FormerKeys::FailedWithin(unreported_time);
         let mut overview = read_overview_with_output(&mut self.session, filter)?;
         if self.follow_moved_store(round, &overview) {
-            // The memory says what to read.
+            // Read again, because what to read depends on the host's memory.
             return self.read_and_plan(round, filter);
         }
         if let Some(keys) = round.runs_to_read(&overview)? {
@@ -239,7 +239,7 @@ impl Host {
         ))
     }
 
-    /// Returns the status of a host that has waited for the lock in vain. A watchdog relies on it.
+    /// Returns the exit status after the wait for the lock has timed out. Watchdogs rely on this status.
     fn give_up(&self, has_notifications: bool, holders: &[Holder]) -> Exit {
         let console = self.session.console;
         let why = output::held_by(&self.recipient.key, holders);

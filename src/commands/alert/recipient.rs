@@ -35,7 +35,7 @@ pub(super) struct Undelivered {
 }
 
 pub(super) struct Recipient {
-    /// The key of its ledger.
+    /// The key of the recipient's ledger.
     pub key: Key,
     pub host: String,
     command: Option<OsString>,
@@ -53,11 +53,12 @@ impl Recipient {
         session: &Session,
     ) -> Result<Self, Error> {
         let who = config::claimant(&[], None);
-        // This is a stored format: another checksum makes a recipient to which nothing was sent.
+        // This is a stored format: with a different checksum, the recipient would look new and get
+        // its alerts again.
         let (kind, name): (&str, OsString) = match (&args.name, &args.command) {
             (Some(name), _) => ("name", name.into()),
             (None, Some(command)) => ("command", command.clone()),
-            // A person who tries the line must not take the notifications away from cron's mail.
+            // A terminal is a separate recipient, so that a manual test does not consume cron's alerts.
             (None, None) if screen().is_some() => ("terminal", who.user.into()),
             (None, None) => ("mail", config::mail_to().unwrap_or(who.user.into())),
         };
@@ -81,8 +82,8 @@ impl Recipient {
         })
     }
 
-    /// Returns the updates in the portions in which they are delivered. `reserved` is the number of
-    /// other items in the first.
+    /// Splits the updates into one batch per message. `reserved` is the number of other items in the
+    /// first message.
     pub(super) fn batches<'a>(
         &self,
         updates: &'a [KeyUpdate],
@@ -100,7 +101,7 @@ impl Recipient {
         self.command.is_none() && screen().is_some()
     }
 
-    /// Delivers a message, and calls `meanwhile` now and then while a command does that.
+    /// Delivers a message. Calls `meanwhile` periodically while `--command` runs.
     pub(super) fn deliver(
         &mut self,
         message: &Message,
@@ -122,7 +123,8 @@ impl Recipient {
         daily_mail::warn(self.mail.as_ref(), console, why);
     }
 
-    /// Notes a round without a failure. That shows nothing about a command which has not run.
+    /// Resets the daily mail limit after a successful round. A round with no delivery does not count,
+    /// because it does not show that `--command` works.
     pub(super) fn note_success(&self) {
         if self.has_delivered {
             self.mail.iter().for_each(DailyMail::reset);
@@ -142,7 +144,7 @@ impl Recipient {
             delivered.push(output::json(message).map_err(io::Error::from)?);
             Ok(())
         });
-        // Files, because a variable has a limit, and a pipe needs a reader.
+        // Use files, because environment variables have a size limit and a pipe needs a reader.
         let text = in_memory(&message.text, MFdFlags::MFD_CLOEXEC)?;
         let json = output::json(message).map_err(io::Error::from)?;
         let json = in_memory(&json, MFdFlags::empty())?;

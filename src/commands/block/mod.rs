@@ -31,7 +31,7 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     let console = session.console;
     let claimant = config::claimant(&[], args.reason.clone());
     block_key(&mut session, key, args.length, &claimant)?;
-    // Like the rest of the message, this must not fail a block that stands.
+    // The block is already in place, so an error in building the message must not fail the command.
     let doubt = unknown_key_hint(&mut session, key).unwrap_or_default();
     let unblock = format!("'{}'", on_key("unblock", key));
     let until = args.length.map_or(unblock, output::after);
@@ -75,7 +75,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
     filter.former_keys = FormerKeys::All;
     let overview = read_overview(&mut session, &filter)?;
     if let Some(unread) = &overview.unread {
-        // Jobs that only the history knows would run during the maintenance.
+        // Jobs that appear only in the history would stay unblocked, and run during the maintenance.
         return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
     }
     let mut keys = overview.keys();
@@ -169,8 +169,8 @@ fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
     Ok(was_blocked)
 }
 
-/// Updates the job's records and the history. Neither may fail a block that stands, and the next start
-/// of the job makes up for the former.
+/// Updates the job's records and the history. Errors are ignored, because the change has already
+/// taken effect. The job's next start brings its records up to date.
 fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session
         .ask(|store| store.amend(key, &schedule::note_block))

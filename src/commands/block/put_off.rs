@@ -9,8 +9,8 @@ use crate::output::{Suggester, duration_word, on_key};
 use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
-/// Prints a line about the due times that a block of these sorted keys only puts off. This is a
-/// hint, so an error yields none.
+/// Prints a line about the runs that the block delays but does not prevent. `keys` must be sorted.
+/// This is only a hint, so errors are ignored.
 pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Duration>) {
     let Some(length) = length else { return };
     let only_key = if let [key] = keys { Some(*key) } else { None };

@@ -14,8 +14,8 @@ use crate::system::clock;
 
 const POLL: Duration = Duration::from_millis(500);
 
-/// Waits until none of these sorted keys is held. A grant looks for a block after its commit, so a job
-/// that is not among the rows cannot start any more.
+/// Waits until none of these sorted keys is held. Acquiring a lock checks for a block after
+/// committing its row, so a job that has no row yet can no longer start.
 pub(super) fn until_free(
     session: &mut Session,
     keys: &[&Key],

@@ -172,7 +172,7 @@ impl Keeper {
         }
     }
 
-    /// Ends the keeper, so that it cannot take the release of an unused lease for a loss.
+    /// Kills the keeper, so that it cannot mistake the release of an unused lease for a loss.
     pub(super) fn kill(self) {
         signals::send(self.pid, SIGKILL).ok();
         fork::join(self.pid);
@@ -185,7 +185,7 @@ fn receive<T: DeserializeOwned>(channel: &Channel, limit: Duration) -> io::Resul
     channel.receive()
 }
 
-/// The life of the keeper. `mask` is the signal mask of `acquire`.
+/// The keeper's main function. `mask` is the signal mask of `acquire`.
 fn serve(
     channel: Channel,
     mask: SigSet,

@@ -68,7 +68,7 @@ impl<'a> KeptLease<'a> {
         Ok(Self {
             plan,
             granted_at: sent,
-            // `acquire` has checked that enough of it is left, so it needs no confirmation.
+            // `acquire` has checked that the lease has enough time left, so no confirmation is needed.
             lease: HeldLease::begin(plan.lease, sent, sent),
             renewer: Renewer::new(grant, plan.ttl, Some(tenure)),
             events,
@@ -125,11 +125,11 @@ impl<'a> KeptLease<'a> {
             return;
         }
         if self.plan.process.has_ended() {
-            // Only its parent learns how it has ended.
+            // Only the process's parent gets its exit status, so the keeper cannot record a success.
             self.lease.release(End::Finished { succeeded: false }, now);
         } else if let Some(loss) = self.lease.loss(now).cloned() {
             self.report_loss(&loss);
-            // Until then the row keeps others out while the process stops.
+            // Keep the row until the lease may be taken over. It keeps others out while the process stops.
             if self.lease.may_be_taken(now) {
                 self.lease.abandon();
             }
@@ -146,7 +146,7 @@ impl<'a> KeptLease<'a> {
         ];
         let until = moments.into_iter().flatten().min();
         let wake_ups = is_held.then(|| self.wake_ups.0.as_fd());
-        // Signals are ignored: whatever ends the process must leave the keeper to release.
+        // Ignore signals: the keeper must survive whatever kills the process, to release the lease.
         let answers = self.events.await_answers(until, wake_ups)?;
         for answer in answers {
             self.renewer
@@ -180,7 +180,7 @@ impl<'a> KeptLease<'a> {
                     self.hook = Some(hook);
                     return;
                 }
-                // The process must not go on unaware.
+                // The hook did not start, so signal the process instead.
                 Err(error) => self.warn_of_hook(&error),
             }
         }
@@ -189,7 +189,7 @@ impl<'a> KeptLease<'a> {
         } = self.plan;
         let pid = process.pid();
         console.warn(&format_args!("{reason}, sending SIGTERM to process {pid}"));
-        // A stopped process would not act on it.
+        // Send SIGCONT too, because a stopped process would not handle SIGTERM.
         let send = |sig: Sig| process.signal(sig.number());
         if let Err(error) = send(Sig::Term).and_then(|()| send(Sig::Cont)) {
             console.warn(&format_args!("cannot signal process {pid}: {error}"));

@@ -44,7 +44,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     }
     let mut events = claim.open_store(settings, settings.connect_timeout, Connect::AtOnce)?;
     if let Some(keeper) = &keeper {
-        // Somebody obeys a revocation, so `force-release` has to wait, as it does for a job.
+        // The keeper acts on a revocation, so `force-release` has to wait, as it does for a job.
         claim.kind = Kind::Run;
         keeper.interrupt_when_process_ends()?;
     }
@@ -183,7 +183,7 @@ pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Erro
 pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, Error> {
     let key = args.lease.key.get().context("a key is required")?;
     let owner = &args.lease.owner;
-    // First, or the keeper could find the row gone and take that for a loss.
+    // Dismiss the keeper first, or it could find the row gone and report a lost lease.
     keeper::dismiss(key, owner);
     let mut rows = session.rows(key)?;
     if let Some(row) = rows.iter().find(|row| row.grant.owner == *owner) {

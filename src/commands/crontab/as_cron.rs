@@ -24,7 +24,7 @@ use crate::output::Console;
 use crate::store::StoreError;
 use crate::system::{account, fork};
 
-/// An error on its way to the parent, with as much of its kind as the exit status needs.
+/// An error sent to the parent process. The variants keep enough of its type to choose the exit status.
 #[derive(Serialize, Deserialize)]
 enum ChildError {
     Unavailable(String),
@@ -92,7 +92,8 @@ fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
     {
         become_user(user)?;
     }
-    // After the change of the user, which resets it. Ctrl-C no longer reaches this session.
+    // Ctrl-C no longer reaches this session, so die with the parent. This must come after switching
+    // user, which clears the parent-death signal.
     set_pdeathsig(Signal::SIGKILL)?;
     let variables = account.variables(launch.variables());
     let home = variables.iter().rfind(|(name, _)| *name == "HOME");

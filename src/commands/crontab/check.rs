@@ -36,7 +36,7 @@ pub(super) fn check(
     }
     problems.sort_by_key(|note| note.line);
     warnings.sort_by_key(|note| note.line);
-    // Cron would mail them after each check that has passed.
+    // Cron would mail the warnings after every successful check.
     let hides_warnings = problems.is_empty() && is_unattended;
     if !hides_warnings {
         for warning in &warnings {

@@ -1,4 +1,4 @@
-//! Declares the jobs of a crontab to the store, and says how they relate to those that it knows.
+//! Declares the jobs of a crontab to the store, and compares them with the jobs already stored.
 
 use anyhow::Error;
 use jiff::tz::TimeZone;
@@ -11,7 +11,7 @@ use crate::output::on_key;
 use crate::schedule::{self, DeclaredJob, Declarer, Every, ScheduleState};
 use crate::system::clock;
 
-/// Returns this host and a crontab on it, which has this `--prefix` and name.
+/// Returns the identity under which jobs are declared: this host, and the crontab's `--prefix` and name.
 pub(super) fn declarer(prefix: Option<&str>, name: &str) -> Declarer {
     let host = config::claimant(&[], None).host;
     Declarer::new(prefix.unwrap_or_default(), name, host)
@@ -148,8 +148,9 @@ pub(super) fn gone(stored: &StoredJobs<'_>, open_doubts: &[KeyDoubt]) -> Vec<Str
     gone.map(describe).collect()
 }
 
-/// Adds a remark about each key that has lost its last entry, unless one from [`gone`] names it. That
-/// knows only of the keys which this crontab has declared, and a run makes the store expect a job too.
+/// Adds a remark about each key whose last crontab entry was removed, unless [`gone`] has already
+/// named the key. [`gone`] covers only the keys that this crontab declared, but the store also
+/// expects a job that has run without being declared.
 pub(super) fn add_abandoned(remarks: &mut Vec<String>, keys: &[Key]) {
     for key in keys {
         let retire = on_key("retire", key);

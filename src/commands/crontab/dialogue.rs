@@ -26,7 +26,7 @@ pub(super) struct Dialogue {
 type Choice<T> = (&'static str, T);
 
 impl Dialogue {
-    /// Whether there are paragraphs for a person, or lines for a log.
+    /// Returns whether to print paragraphs for a person rather than lines for a log.
     fn is_on_screen(self) -> bool {
         self.asks || (io::stderr().is_terminal() && !self.console.quiet)
     }
@@ -112,7 +112,7 @@ impl Dialogue {
         self.choose(&format!("  {question}"), choices)
     }
 
-    /// Shows the line to write in place of a job's. It is not wrapped, so that it can be copied.
+    /// Shows the suggested replacement for a job's line, unwrapped so that it can be copied.
     fn show_line(self, proposal: &Proposal, line: &str) {
         let mut reminders = Vec::new();
         if proposal.can_be_marked {
@@ -217,7 +217,7 @@ impl Dialogue {
         );
     }
 
-    /// Shows a warning, and the entry that it introduces. That is not wrapped, so that it can be copied.
+    /// Shows a warning and the suggested crontab entry. The entry is not wrapped, so that it can be copied.
     pub(super) fn advise(self, warning: &str, entry: Option<&str>) {
         self.blank_line();
         match entry {
@@ -296,7 +296,7 @@ impl Dialogue {
         Self::read_choice(&prompt, &help, choices, Some(proposed_value))
     }
 
-    /// Asks a question for which dblock has no proposal, so that Enter is no answer.
+    /// Asks a question that has no default, so Enter alone is not accepted.
     pub(super) fn insist<T: Copy>(question: &str, choices: [Choice<T>; 2]) -> Result<T, Error> {
         let [(first, _), (second, _)] = choices;
         let prompt = format!("{question} [{first}/{second}] ");

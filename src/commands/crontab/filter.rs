@@ -23,7 +23,7 @@ use crate::exit::Exit;
 use crate::output::{self, Console};
 use crate::system::clock;
 
-/// How long a failing command waits for an input that it may not have been meant to get.
+/// How long a failing command waits for standard input, which may never come.
 const INPUT_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) fn filter(
@@ -47,7 +47,7 @@ pub(super) fn filter(
     Ok(Exit::SUCCESS)
 }
 
-/// Prints the input of a `dblock crontab` whose command line is wrong, for the same reason.
+/// Prints the input unchanged after a usage error, so that `| crontab -` does not install an empty crontab.
 pub(crate) fn pass_through(args: &[OsString]) {
     if args.iter().any(|word| word == "--install") {
         guard_against_pipe(Console {
@@ -102,7 +102,7 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
         Ok(file) => return Ok(Box::new(file)),
         Err(error) => error,
     };
-    // The name may be a mistake within the pipe, such as `undo` without its dashes.
+    // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`.
     pass_standard_input();
     Err(ConfigError::Config(format!(
         "cannot read {}: {error}",
@@ -206,7 +206,7 @@ fn declare_jobs(
         let Some(key_doubt) = stored.key_doubt(job) else {
             continue;
         };
-        // A comment that names the key is the answer about its twins.
+        // If a comment names the key, the user has already decided whether a twin is the same job.
         if key_doubt == KeyDoubt::Taken || !job.is_named {
             let finding = declare::finding(&key_doubt, &job.key);
             let remedy = declare::remedy(&key_doubt, job, &name);

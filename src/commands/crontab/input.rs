@@ -66,7 +66,7 @@ impl<'a> Input<'a> {
         } else if is_of_a_user && args.install {
             Some(Format::User)
         } else {
-            // The filter goes on judging by the lines, because its output must not change.
+            // The filter still guesses the format from the lines, because its output must not change.
             None
         };
         Table::read(&self.text, args.format.or(format), machine)
@@ -79,7 +79,7 @@ impl<'a> Input<'a> {
         is_system.then_some(path.file_name()?.display().to_string())
     }
 
-    /// Returns whose crontab it is, if the file lies where cron keeps those of the users.
+    /// Returns the crontab's user, if the file is in cron's spool directory.
     pub(super) fn spool_user(&self, machine: &Machine) -> Option<String> {
         let path = std::path::absolute(self.file?).ok()?;
         let directory = path.parent()?;
@@ -89,14 +89,15 @@ impl<'a> Input<'a> {
         (is_spool && machine.has_user(name)).then(|| name.to_owned())
     }
 
-    /// Returns what identifies the crontab on every host: `/` and its name in the system, or its user.
+    /// Returns the name that identifies the crontab on every host: `/backup` for /etc/cron.d/backup,
+    /// or the user name for a user's crontab.
     pub(super) fn name(&self, machine: &Machine) -> String {
         let of_system = self.system_file().map(|name| format!("/{name}"));
         let name = of_system.or_else(|| self.spool_user(machine));
         name.unwrap_or_else(|| config::claimant(&[], None).user)
     }
 
-    /// Returns a note with its place. Notes quote commands, so it hides their passwords.
+    /// Formats a note with its location, such as `FILE:LINE`. Masks passwords, because notes quote commands.
     pub(super) fn describe(&self, LineNote { line, text }: &LineNote) -> String {
         let text = masking::without_passwords(text);
         match self.file {

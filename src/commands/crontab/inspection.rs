@@ -1,4 +1,5 @@
-//! What `--install` does with the stores of a crontab. It does all of it as cron will run the lines.
+//! Checks the stores of a crontab and declares its jobs for `--install`, with the user and
+//! environment that cron will use.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;
@@ -36,30 +37,30 @@ pub(super) struct Stores<'a> {
     pub machine: &'a Machine,
     pub declarer: Declarer,
     pub console: Console,
-    /// How to reach a store if no job does.
+    /// How to connect to a store if no job in the crontab uses one.
     pub fallback: Launch<'a>,
 }
 
-/// What the stores have shown.
+/// The results of inspecting all stores.
 #[derive(Default)]
 pub(super) struct Inspection {
     /// What to say about each store.
     pub stores: BTreeSet<String>,
-    /// Each with the index of its job among the expected ones.
+    /// The doubts about keys, each with the index of its job in the list of expected jobs.
     pub key_doubts: Vec<(usize, KeyDoubt)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
     /// The indices of the jobs for which a long TTL makes sense, as far as their stores and settings go.
     pub may_get_long_ttl: BTreeSet<usize>,
-    /// The same for `--keep-output`.
+    /// The indices of the jobs for which `--keep-output` makes sense.
     pub may_keep_output: BTreeSet<usize>,
     /// Whether the settings name a preferred host.
     pub has_preference: bool,
-    /// What has been answered for this crontab, by host.
+    /// The answers given when this crontab was converted before, by host.
     pub conversions: BTreeMap<String, Conversion>,
 }
 
-/// What one store has shown.
+/// The results of inspecting one store.
 #[derive(Serialize, Deserialize)]
 struct Findings {
     store: String,
@@ -72,7 +73,7 @@ struct Findings {
     /// The keys whose settings say nothing about `keep-output`, if the store can keep any.
     open_to_kept_output: BTreeSet<String>,
     has_preference: bool,
-    /// The oldest first. A quorum has several copies of each.
+    /// The stored conversions, oldest first. A quorum store returns several copies of each.
     conversions: Vec<Conversion>,
 }
 
@@ -134,8 +135,8 @@ impl Stores<'_> {
         Ok(inspection)
     }
 
-    /// Names the keys that have lost their lines, when no line is left that uses their store. Such a crontab
-    /// does not need it, so an error yields nothing.
+    /// Names the keys whose lines were removed, when no remaining line uses their store. The crontab
+    /// no longer needs that store, so errors are ignored.
     fn gone_from_fallback(&self, jobs: &[ExpectedJob<'_>]) -> Vec<String> {
         let read = |session: &mut Session| {
             fork::release_streams();
@@ -249,7 +250,7 @@ fn examine(
     let long_ttl = [("--ttl", Requirement::Ttl(Ttl::new(LONG_TTL)?))];
     let allows_long_ttl = !is_lock_file && store::refusal(&*settings.endpoint, &long_ttl).is_none();
 
-    // Not with the store of the trial, which writes no history.
+    // Use the session's store, because the trial's store writes no history.
     let keeps_output = match keys.first() {
         Some(key) if has_history => session.ask(|store| Ok(takes_output(store, key)))?,
         _ => false,
@@ -298,7 +299,7 @@ fn takes_output(store: &mut dyn Store, key: &Key) -> bool {
     has_table && store.keep_output(&of_no_run, "").is_ok()
 }
 
-/// A store's advice about a password names a variable. Whoever exports that has not helped cron.
+/// Replaces the advice to set `DBLOCK_PASSWORD`, because cron does not see variables exported in a shell.
 fn with_advice_for_cron(error: Error) -> Error {
     let text = format!("{error:#}");
     let Some((problem, _advice)) = text.split_once("set DBLOCK_PASSWORD") else {
@@ -312,7 +313,8 @@ fn with_advice_for_cron(error: Error) -> Error {
     .into()
 }
 
-/// Fails unless the dblock that cron finds can run a converted line. It need not be this one.
+/// Fails unless the dblock that cron finds can run a converted line. Cron may find a different binary
+/// from the one running now.
 fn check_program(program: &str) -> Result<(), ConfigError> {
     let path = expand_home(Path::new(program));
     let printed = child::output_of(&path.to_string_lossy(), &["--version"]);

@@ -56,9 +56,10 @@ pub(super) fn install(
     Ok(Exit::SUCCESS)
 }
 
-/// The output may be piped into crontab(1) out of habit, which would install an empty one. A
-/// person gets the crontab there. Deployments get a line that Debian's and cronie's refuse,
-/// because their logs must not have the passwords of a crontab.
+/// Prints the outcome. Users may pipe it into crontab(1) out of habit, and empty output would install
+/// an empty crontab. So an interactive run writes the crontab itself to the pipe. An unattended run
+/// must keep the crontab's passwords out of logs, so it writes a line that crontab(1) rejects on
+/// Debian and with cronie.
 fn print_outcome(
     console: Console,
     target: Target<'_>,
@@ -78,8 +79,8 @@ fn print_outcome(
     Ok(())
 }
 
-/// Keeps a copy of the caller's crontab if the output may be piped into crontab(1). That of BusyBox
-/// installs any text.
+/// Backs up the caller's crontab if the output may be piped into crontab(1). BusyBox's crontab(1)
+/// installs any text without checking it.
 pub(super) fn guard_against_pipe(console: Console) {
     if is_pipe(&io::stdout())
         && !output::can_ask()

@@ -44,9 +44,9 @@ pub(super) struct Installer<'a> {
 #[derive(Default)]
 pub(super) struct Plan {
     pub text: String,
-    /// What to say once it is installed.
+    /// The messages to print once the crontab is installed.
     pub remarks: Vec<String>,
-    /// What the other hosts have to know of the answers.
+    /// The answers to store for the other hosts.
     pub answers: Option<Conversion>,
     pub is_confirmed: bool,
 }
@@ -59,7 +59,7 @@ struct Candidate {
 
 /// The answers of one pass through the questions.
 struct Replies<'a> {
-    /// Those that are taken without asking.
+    /// Another host's answers, which are reused without asking.
     adopted: Option<&'a Conversion>,
     given: Conversion,
 }
@@ -83,7 +83,8 @@ impl Replies<'_> {
 
 impl Installer<'_> {
     pub(super) fn wrap_jobs(&self) -> Result<Plan, Error> {
-        // A misspelt comment, for one, was probably meant to keep a job from being converted.
+        // Warnings are fatal here. For example, a misspelt comment was probably meant to keep a job
+        // from being converted.
         if let Some(warning) = self.table.warnings.first() {
             return Err(self.input.invalid(warning).into());
         }
@@ -120,8 +121,8 @@ impl Installer<'_> {
         self.plan(proposals, options, &proposed, None)
     }
 
-    /// Returns the latest answers that another host has for exactly these jobs. For any others, an answer
-    /// such as "rerun failed jobs" might be wrong.
+    /// Returns the latest answers given on another host for exactly these jobs. For different jobs,
+    /// an answer such as "rerun failed jobs" might be wrong.
     fn conversion_to_adopt<'s>(&self, inspection: &'s Inspection) -> Option<&'s Conversion> {
         let jobs = Some(self.table.checksum_of_jobs());
         let fits = |it: &&Conversion| it.before == jobs && it.host != self.machine.name();
@@ -298,7 +299,7 @@ impl Installer<'_> {
         replies: &mut Replies<'_>,
     ) -> Result<Vec<usize>, Error> {
         let lines = self.lines_for_offer(draft, new_lines, |index, job| {
-            // The status of a job that only starts others says nothing about them.
+            // A dispatcher only starts other jobs, so its exit status does not show whether they failed.
             let has_output = !job.is_dispatcher && !job.redirects_output;
             inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
         })?;
@@ -314,8 +315,8 @@ impl Installer<'_> {
         Ok(if is_wanted { lines } else { Vec::new() })
     }
 
-    /// Returns the lines of the draft for which a person is offered an option: those of the new jobs that
-    /// it `suits`, given their indices. `new_lines` are numbered as in the old crontab.
+    /// Returns the draft's lines for which to offer an option: the lines of new jobs that `suits`
+    /// accepts. `suits` gets each job's index. `new_lines` are numbered as in the old crontab.
     fn lines_for_offer(
         &self,
         draft: &Draft,
@@ -337,7 +338,8 @@ impl Installer<'_> {
         })
     }
 
-    /// Returns the earlier conversion on this host, or else the latest one that has a job in common with it.
+    /// Returns this host's earlier conversion, or else the latest conversion that shares a job with
+    /// this crontab.
     fn related_conversion(&self, inspection: &Inspection, proposals: &[Proposal]) -> Conversion {
         let own = inspection.conversions.get(self.machine.name());
         let shares_job = |other: &&Conversion| {
@@ -421,7 +423,7 @@ impl Installer<'_> {
         Ok((answers, settled))
     }
 
-    /// Returns the key that the comments of a job are to name, if there is an answer to record.
+    /// Returns the key to write in the job's `# dblock:` comments, if there is an answer to record.
     fn settle(
         &self,
         key_doubt: &KeyDoubt,
@@ -429,15 +431,15 @@ impl Installer<'_> {
         lines: &[&Proposal],
     ) -> Result<Option<String>, Error> {
         let is_clash = *key_doubt == KeyDoubt::Taken;
-        // A comment that names the key is the answer about its twins.
+        // If a comment names the key, the user has already decided whether a twin is the same job.
         let is_answered = lines.iter().any(|line| line.has_named_key);
         if is_answered && !is_clash {
             return Ok(None);
         }
         let own_key = job.key.to_string();
         let other_key = declare::other_key(key_doubt, &job.key, self.name);
-        // Two keys lose no run, whatever the truth is. But a key that is in use stays, because the
-        // other hosts have it too.
+        // With separate keys no run is skipped, whether or not the jobs are the same. But keep a key
+        // that is already in use, because the other hosts use it too.
         let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
         let can_change_key = !is_answered && job.is_converted;
         let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
@@ -458,7 +460,7 @@ impl Installer<'_> {
         }
         let same_first = "  Is it the same job, or another one?";
         let key = match key_doubt {
-            // Whoever presses Enter out of habit would get a job that runs twice.
+            // No default: a user who presses Enter out of habit would get a job that runs twice.
             KeyDoubt::Twin(_) => {
                 Dialogue::insist(same_first, [("same", &other_key), ("another", &own_key)])
             }
@@ -473,8 +475,8 @@ impl Installer<'_> {
         Ok(Some(key?.clone()))
     }
 
-    /// Shows what `--check` would fail for or advise, and which jobs no longer keep out of each other's
-    /// way. None of that stops the installation.
+    /// Shows the errors and advice of `--check`, and which jobs no longer exclude each other. These
+    /// warnings do not stop the installation.
     fn warn_of_mistakes(&self, draft: &Draft) -> Result<(), Error> {
         let table = self.read(&draft.text)?;
         let mut notes = crontab::check(&table, self.machine);

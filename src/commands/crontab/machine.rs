@@ -23,7 +23,7 @@ const SCRIPT_MAX: u64 = 64 << 10;
 pub(in crate::commands) struct Machine {
     store: StoreArgs,
     name: String,
-    /// The user of the lines that name none, if that is not the caller.
+    /// The user that runs lines without a user field, if different from the caller.
     pub(super) owner: Option<String>,
 }
 
@@ -59,7 +59,7 @@ impl Machine {
         }
     }
 
-    /// Returns the mistakes and the mentions for the caller's crontab, if it has dblock in it.
+    /// Returns the mistakes, warnings and advice for the caller's crontab, if it mentions dblock.
     pub(in crate::commands) fn check_own_crontab(&self) -> Vec<LineNote> {
         let text = child::output_of("crontab", &["-l"]).unwrap_or_default();
         if !text.contains("dblock") {
@@ -91,7 +91,7 @@ impl Machine {
             Some(name) => Some(User::from_name(name).ok().flatten()?),
             None => User::from_uid(geteuid()).ok().flatten(),
         };
-        // The caller's HOME counts, unless sudo has kept that of another user.
+        // Use the caller's HOME, unless sudo has kept another user's HOME.
         let is_caller = user.as_ref().is_none_or(|user| user.uid == geteuid());
         let home = match std::env::home_dir() {
             Some(home) if is_caller && belongs_to_caller(&home) => home,
@@ -133,7 +133,7 @@ pub(super) fn has_busybox() -> bool {
     fs::canonicalize("/usr/sbin/crond").is_ok_and(|path| path.ends_with("busybox"))
 }
 
-/// Returns whether the machine has the program to which cron gives its mail.
+/// Returns whether the machine has `sendmail`, which cron needs to send mail.
 pub(super) fn can_send_mail() -> bool {
     search_path("sendmail", "/usr/sbin:/usr/lib:/usr/bin").is_some()
 }
@@ -235,7 +235,7 @@ impl CronHost for Machine {
     }
 }
 
-/// Judges by the modes alone, without access control lists.
+/// Checks only the permission bits, and ignores access control lists.
 fn can_read(user: &User, path: &Path) -> bool {
     if user.uid.is_root() {
         return true;

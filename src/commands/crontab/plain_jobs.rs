@@ -1,4 +1,4 @@
-//! The one question of `--install` about all jobs for which there is nothing to explain.
+//! The single question that `--install` asks about all plain jobs, which are those that need no explanation.
 
 use anyhow::Error;
 
@@ -6,7 +6,7 @@ use super::dialogue::Dialogue;
 use crate::crontab::Proposal;
 use crate::{masking, output};
 
-/// Lists such jobs if there are several, and takes the user's answer for them.
+/// Lists the plain jobs if there are several, and asks about them together.
 pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) -> Result<(), Error> {
     let plain = Vec::from_iter(proposals.iter_mut().filter(|it| it.is_plain()));
     let count = plain.len();
@@ -28,7 +28,7 @@ pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) ->
     Ok(())
 }
 
-/// Returns the numbers of the jobs that an answer leaves to every host.
+/// Parses an answer into the numbers of the jobs that keep running on every host.
 fn exceptions(answer: &str, count: usize) -> Option<Vec<usize>> {
     if "one".starts_with(answer) {
         return Some(Vec::new());

@@ -23,7 +23,7 @@ use crate::system::clock;
 
 #[derive(Clone, Copy)]
 pub(super) enum Target<'a> {
-    /// The one that crontab(1) manages.
+    /// The caller's crontab, managed by crontab(1).
     Own,
     File(&'a Path),
 }
@@ -38,7 +38,7 @@ impl Target<'_> {
         }
     }
 
-    /// Fails if the caller may not replace it.
+    /// Fails if the caller may not replace the crontab.
     pub(super) fn check_rights(self) -> Result<(), ConfigError> {
         let Self::File(path) = self else {
             return Ok(());
@@ -57,7 +57,7 @@ impl Target<'_> {
         )))
     }
 
-    /// Returns what to say once it is replaced.
+    /// Returns the message to print once the crontab is replaced.
     pub(super) fn outcome(self) -> String {
         match self {
             Self::Own => "the crontab is installed".to_owned(),
@@ -65,7 +65,7 @@ impl Target<'_> {
         }
     }
 
-    /// Replaces the text in one step. After an error it is unchanged.
+    /// Replaces the crontab atomically. After an error, the crontab is unchanged.
     pub(super) fn replace(self, text: &[u8]) -> Result<(), ConfigError> {
         let cannot = |what: String, error| ConfigError::Config(format!("cannot {what}: {error}"));
         match self {
@@ -132,7 +132,7 @@ fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
     let file = write_private(&temporary, text)?;
     fchown(&file, Some(old.uid()), Some(old.gid()))
         .and_then(|()| copy_attributes(&File::open(&path)?, &file))
-        // Last, because a file that is read-only takes no attributes.
+        // Set the mode last, because extended attributes cannot be set on a read-only file.
         .and_then(|()| file.set_permissions(old.permissions()))
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, &path))

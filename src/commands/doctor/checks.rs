@@ -199,7 +199,7 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     findings
 }
 
-/// Says what could not be read, because no finding about jobs would mean that all are well.
+/// Warns about data that could not be read. Otherwise the report would imply that all jobs are healthy.
 pub(super) fn unread_jobs(gap: &str) -> Finding {
     Finding::warning(
         "examination",
@@ -209,7 +209,7 @@ pub(super) fn unread_jobs(gap: &str) -> Finding {
     )
 }
 
-/// A suspicion is no warning, because the fleet may well be correct.
+/// Reports suspected mismatches as notes rather than warnings, because the setup may well be correct.
 pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
     let note = |schedule: &ScheduleState| {
         let (problem, step) = mismatch::suspicion(schedule.advice().suspicion()?);

@@ -128,7 +128,7 @@ pub(super) fn visit(
     Ok(host)
 }
 
-/// Returns the advice for a server with tables and privileges, or that for any other store.
+/// Returns the `sql` advice for a store with tables and privileges, and `other` for any other store.
 fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'static str {
     endpoint.offers().schema.map_or(other, |_| sql)
 }

@@ -42,8 +42,8 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     others.extend(checks::suspicions(&jobs.schedules));
     others.extend(checks::absent_favourites(&jobs.schedules));
     others.extend(crontab_findings(args));
-    // These belong to no host. With a single one they take its name, so that the table needs no
-    // column for hosts.
+    // The remaining findings are not about a host of the store. If there is only one host, they use
+    // its name, so that the table needs no host column.
     let host = match findings.first() {
         Some(first) if !has_several_hosts => first.host.clone(),
         _ => String::new(),

@@ -20,7 +20,7 @@ pub(super) fn finding() -> Finding {
     match run() {
         Ok(()) => Finding::fine(CHECK, "a test job ran under its guard"),
         Err(error) => {
-            // A message is a problem, and then what to do about it.
+            // Error messages have the form "problem; remedy".
             let message = format!("{error:#}");
             let (seen, remedy) = message.split_once("; ").unwrap_or((&message, OTHER_REMEDY));
             Finding::failure(

@@ -188,8 +188,8 @@ impl Eviction<'_> {
         Ok(())
     }
 
-    /// Deletes a row, and returns whether it was still there. The store checks the grant
-    /// again, so a later holder cannot be hit.
+    /// Deletes a row, and returns whether it was still there. The store checks the grant again, so
+    /// this cannot delete a later holder's row.
     fn remove(&mut self, word: &str, row: &Holder) -> Result<bool, Error> {
         self.progress.clear();
         let revocation = row.revocation.as_ref().unwrap_or(&self.revocation);
@@ -226,7 +226,7 @@ impl Eviction<'_> {
             (true, false) => format!("{word}: \"{key}\" on {}", row.claimant.host),
             (false, _) => format!("{word}: {}", identify(row)),
         };
-        // In this order, so that a waiter that is granted the key in between is not missed.
+        // Read the waiters before the rows, so that a waiter that gets the key in between is not missed.
         if is_brief
             && let Ok(waiters) = self.session.optional(|store| store.waiters(Some(key)))
             && let Ok(rows) = self.session.rows(key)
@@ -236,7 +236,7 @@ impl Eviction<'_> {
             line += &match rows.iter().find(follows) {
                 Some(new) if has_job(new) => format!("; {} is running it now", new.claimant.host),
                 Some(new) => format!("; {} holds it now", new.claimant.host),
-                // A waiter that the question has named may have run its job and left by now.
+                // A waiter named in the confirmation prompt may have run its job and exited by now.
                 None if waiters.is_empty() && rows.is_empty() => "; the lock is free".to_owned(),
                 None => format!("; {}", successor(key, &rows, waiters.first())),
             };

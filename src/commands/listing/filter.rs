@@ -19,18 +19,18 @@ pub(in crate::commands) struct RowFilter {
     expired: bool,
     /// Whether the list may be longer than the screen.
     pub(super) all: bool,
-    /// The keys to include that appear only in the history, unless keys are named.
+    /// Which history-only keys to include. Ignored if the user names keys.
     pub(in crate::commands) former_keys: FormerKeys,
-    /// Further such keys, which the caller knows to matter.
+    /// Additional history-only keys that the caller needs.
     pub(in crate::commands) watched_keys: Vec<Key>,
 }
 
 impl RowFilter {
     pub(in crate::commands) fn of(args: &StatusArgs) -> Self {
-        // Only a terminal lists healthy ones, and a person who looks for some has to find them.
+        // Healthy history-only keys are listed only on a terminal, where a search has to find them.
         let is_search = (args.r#match.is_some() || args.host.is_some()) && screen().is_some();
         let former_keys = if args.check || args.expired {
-            // They raise no alarm, and may be so many that a monitoring system would give up.
+            // History-only keys raise no alarm, and reading them all could make a monitoring check time out.
             FormerKeys::None
         } else if args.all || is_search {
             FormerKeys::All
@@ -74,7 +74,8 @@ impl RowFilter {
         self.host.as_deref().is_none_or(is_named)
     }
 
-    /// Returns whether a waiter gets a line of its own. Without `--host`, the line of its key counts it.
+    /// Returns whether a waiter gets its own line. Without `--host`, waiters are only counted on the
+    /// key's line.
     fn lists_waiter(&self, waiter: &Waiter) -> bool {
         self.host.is_some()
             && self.shows_host(Some(&waiter.host))

@@ -21,13 +21,13 @@ const PAGE: u32 = 500;
 /// How far back a failure can matter. The rules judge its age by this host's clock, which may be behind.
 const REACH: Duration = REMEMBERED.saturating_add(Duration::from_secs(3600));
 
-/// Which of these keys a command needs.
+/// Which history-only keys a command needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::commands) enum FormerKeys {
     None,
-    /// At least those that have failed within this time.
+    /// At least the keys with a failure within this time.
     FailedWithin(Duration),
-    /// At least those that may be in trouble, and all if they are few.
+    /// At least the keys that may be in trouble, or all keys if there are few.
     #[default]
     Relevant,
     All,
@@ -63,8 +63,8 @@ pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<FoundKey
     }
 }
 
-/// Passes all keys that have a history to `each`, first those that may be in trouble. The second batch
-/// repeats them.
+/// Passes all keys that have a history to `each`. The keys that may be in trouble come first, and
+/// appear again in the second batch.
 pub(in crate::commands) fn each_batch_of_keys(
     session: &mut Session,
     mut each: impl FnMut(BTreeSet<Key>) -> Result<(), Error>,
@@ -99,7 +99,7 @@ fn read_in_turns(
     })
 }
 
-/// The keys that have a history, as far as they have been read.
+/// The keys read so far from the list of all keys with a history.
 #[derive(Default)]
 struct AllKeys {
     keys: BTreeSet<Key>,
@@ -127,7 +127,7 @@ impl AllKeys {
     }
 }
 
-/// The keys of recent runs, as far as they have been read.
+/// The keys read so far from recent runs.
 struct RecentKeys {
     keys: BTreeSet<Key>,
     query: Query,

@@ -103,7 +103,7 @@ fn contexts(
 ) -> Result<HashMap<Grant, RunContext>, Error> {
     let mut grants = Vec::new();
     for (key, runs) in recent {
-        // Only without a schedule can a run that was stopped be a success.
+        // A stopped run can count as a success only if the job has no schedule.
         let facts = overview.facts(key);
         let may_be_service = facts.is_held() && facts.schedule.is_none();
         let successes = runs.successes.iter().filter(|_| may_be_service);
@@ -113,8 +113,8 @@ fn contexts(
     session.optional(|store| store.contexts(&grants))
 }
 
-/// Reads further back before a run is called stuck. If a frequent job shares the lock, the last runs
-/// do not reach back to that of a long one.
+/// Reads older history before a run is reported as stuck. If a long job shares its lock with a
+/// frequent job, the most recent runs may all belong to the frequent job.
 fn look_for_longer_success(
     session: &mut Session,
     key: &Key,

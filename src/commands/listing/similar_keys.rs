@@ -51,7 +51,7 @@ fn likeness(typed: &str, key: &str) -> f64 {
     strsim::jaro_winkler(typed, key).max(strsim::jaro_winkler(typed, name))
 }
 
-/// Returns whether the store knows of no job with this key.
+/// Returns whether the store has no record of a job with this key.
 pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Result<bool, Error> {
     let last = Query::last(key, Ends::All);
     Ok(session.rows(key)?.iter().all(|row| row.kind == Kind::Block)
@@ -59,7 +59,7 @@ pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Resul
         && session.optional(|store| store.history(&last))?.is_empty())
 }
 
-/// Returns a similar key for one that is unknown. This is only a hint, so an error yields none.
+/// Suggests a similar key if `key` is unknown. This is only a hint, so errors return `None`.
 pub(in crate::commands) fn near_key(session: &mut Session, key: &Key) -> Option<String> {
     if is_unknown(session, key).ok()? {
         similar(session, key).ok()?
@@ -68,7 +68,7 @@ pub(in crate::commands) fn near_key(session: &mut Session, key: &Key) -> Option<
     }
 }
 
-/// Returns the end of a message that names the [`near_key`], or an empty text.
+/// Returns "; did you mean KEY?" with the [`near_key`], or an empty string if there is none.
 pub(in crate::commands) fn did_you_mean(session: &mut Session, key: &Key) -> String {
     let near = near_key(session, key);
     near.map_or(String::new(), |near| format!("; did you mean {near}?"))

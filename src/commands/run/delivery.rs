@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(super) struct Delivery {
     capture: Option<Capture>,
-    /// Whether the job has to run once, so that a reader who leaves early has lost something.
+    /// Whether the job runs only once, so that output is lost for good if the reader closes the pipe early.
     must_arrive: bool,
     has_begun: bool,
     tail: String,

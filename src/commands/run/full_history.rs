@@ -30,12 +30,13 @@ impl FullHistoryWarning {
         }
     }
 
-    /// Has the next full disk reported at once.
+    /// Resets the daily limit, so that the next full disk is reported at once.
     pub(super) fn reset(&self) {
         self.0.reset();
     }
 
-    /// A host that cannot remember the mail sends none, or cron would mail after every run.
+    /// Returns whether to mail today. False if the state file cannot be written, or cron would mail
+    /// every run.
     fn claim_daily_mail(&self) -> bool {
         let role = self.0.role_of(clock::host_time(), Duration::ZERO);
         matches!(role, Some(MailRole::Reports))

@@ -11,7 +11,8 @@ use crate::store::Endpoint;
 
 pub(super) struct RunMail {
     store: DailyMail,
-    /// A start that finds the job done shows nothing about the program, so this has a file of its own.
+    /// Limits mail about a program that cannot be started. It needs its own file, because a start
+    /// that finds the job done shows that the store works, but not that the program does.
     program: DailyMail,
 }
 
@@ -28,7 +29,7 @@ impl RunMail {
         let due = due?;
         match refusal {
             Refusal::Failed(_) => return self.store.role_of(due.started, due.period()),
-            // A shutdown in the middle of an outage does not show that it is over.
+            // An interrupted wait, as in a shutdown, does not show that the outage is over.
             Refusal::Interrupted(_) => {}
             _ => self.store.reset(),
         }

@@ -1,5 +1,5 @@
 //! The `--on-failure` hook of a scheduled job whose store is unavailable. The job may wait for hours,
-//! and whoever relies on the hook must not.
+//! so the hook runs during the wait.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ impl<'a> OutageAlarm<'a> {
             .run_hook(Hook::Failure, call, self.console, Some(events))
     }
 
-    /// Returns whether the hook has already run for what became this refusal.
+    /// Returns whether the hook has already run for the outage that caused this refusal.
     pub(super) fn has_run_hook_for(&self, refusal: &Refusal) -> bool {
         self.is_raised && matches!(refusal, Refusal::Failed(_))
     }

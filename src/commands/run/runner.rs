@@ -169,7 +169,7 @@ impl<'a> Runner<'a> {
             run_hook(hook, written.reason.as_deref(), events);
         }
 
-        // After a stopped job dblock exits at once: the output arrives without it.
+        // If the job was stopped, dblock exits at once and the capture process delivers the output.
         if let Outcome::Ended(Ended::Exited(_)) = outcome {
             delivery.await_reader(events);
         }
@@ -263,7 +263,7 @@ impl<'a> Runner<'a> {
 
     fn on_report(&mut self, report: Report) -> Option<Event> {
         if let Report::NotStarted(_) | Report::Left | Report::Gone = report {
-            // The keyboard's signals now reach dblock, and through it any leftovers.
+            // Signals such as Ctrl-C now reach dblock, which forwards them to the job's remaining processes.
             self.take_terminal_back();
         }
         Some(match report {
@@ -360,7 +360,7 @@ impl<'a> Runner<'a> {
                 let entry = self.entry(&outcome, machine);
                 self.setup.events.ask(Call::Record(entry));
             }
-            // `supervise` ends on it.
+            // `supervise` returns when it sees this action.
             Action::Finish(_) => {}
         }
         None
@@ -377,7 +377,8 @@ impl<'a> Runner<'a> {
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
-        // `Setup::prepare` has covered the other case. During a wait, the shell may exit.
+        // `Setup::prepare` handles an immediate start without a terminal. After a wait, check again,
+        // because the shell may have exited.
         if self.setup.terminal.is_some() || self.waited > NO_WAIT {
             self.align_job();
         }
@@ -434,7 +435,7 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Returns whether a job has died of SIGTERM, or says so in the way of a shell.
+/// Returns whether a job was killed by SIGTERM, or exited with 143, which is how a shell reports SIGTERM.
 fn may_be_shutdown(ended: Ended) -> bool {
     let number = Sig::Term.number();
     match ended {

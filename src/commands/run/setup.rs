@@ -97,7 +97,7 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
         .context("cannot start the process for the job's output")?
         .unzip();
     let guard = Guard::fork(|inherited| {
-        // First, or the pipes would pass for a pipeline of the user's.
+        // Build the job before installing the pipes, or they would be mistaken for the user's own pipeline.
         let job = spec.job(inherited);
         if let Some(pipes) = pipes {
             pipes.install();

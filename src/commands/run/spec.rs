@@ -43,7 +43,8 @@ pub(super) struct RunSpec {
     trigger: Option<TriggerArg>,
     /// The options that a command needs to run the job in the same way, apart from its schedule.
     rerun_options: Vec<String>,
-    /// Read at the start, because a deployment may move a link to it while this run waits.
+    /// The working directory. Read at the start, because a deployment may repoint a symlink while
+    /// this run waits.
     directory: Option<String>,
     stray_word: Option<StrayWord>,
 }
@@ -174,7 +175,7 @@ impl RunSpec {
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
         let mut every = self.every.clone()?;
         let mut names_zone = false;
-        // Debian's cron passes CRON_TZ on without obeying it, so the start has to show the zone.
+        // Debian's cron exports CRON_TZ but ignores it, so the zone is inferred from the start time.
         if let Every::Calendar(calendar) = &mut every
             && let Some(name) = config::cron_tz()
         {
@@ -228,8 +229,7 @@ impl RunSpec {
         refused
     }
 
-    /// Returns what the history gets about a run beside its entry. Call this before the job reads
-    /// its input.
+    /// Returns the context to store with the run's history entry. Call this before the job reads its input.
     pub(super) fn context(&self, due: Option<&Due>) -> RunContext {
         RunContext {
             due: DueTimes::of(due).due,

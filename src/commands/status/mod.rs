@@ -50,7 +50,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     listed.former_keys = FormerKeys::None;
     let overview = listing::read_overview(session, &listed)?;
     if let Some(unread) = &overview.unread {
-        // The array has no place for this.
+        // The JSON array has no field for this warning.
         let advice = format_args!("diagnoses may be missing: cannot read {unread}");
         session.console.advise(&advice);
     }
@@ -76,7 +76,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     Ok(all_held)
 }
 
-/// Prints the keys, including those that only have a schedule. With `--all`, those of the history follow.
+/// Prints the keys, including those that only have a schedule. `--all` appends the history-only keys.
 fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
     let all_held = each_row(session, filter, |row| keys.extend([row.grant.key]))?;
@@ -85,7 +85,7 @@ fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> R
     let lines = keys.iter().map(|key| format!("{key}\n"));
     output::print(&lines.collect::<String>())?;
     if args.all && filter.keys.is_empty() && args.host.is_none() && !args.expired {
-        // Each batch at once, because completion gives up after a second and takes what has arrived.
+        // Print each batch immediately: shell completion times out after a second and uses what has arrived.
         listing::each_batch_of_keys(session, |batch| {
             let mut lines = String::new();
             for key in batch {

@@ -149,7 +149,7 @@ fn identity(job: &JobLine<'_>, command: &str, tokens: &[ShellToken]) -> String {
     [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n")
 }
 
-/// Returns all that decides what a line does. Lines that agree in it are one job.
+/// Returns all that decides what a line does. Lines with the same fingerprint are one job.
 fn fingerprint(job: &JobLine<'_>, command: &str) -> String {
     let variables = job.variables.digest();
     format!("{:?}", (job.user, command, job.input(), variables))

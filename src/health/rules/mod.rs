@@ -22,7 +22,8 @@ use crate::system::signals;
 /// schedule, which may no longer be wanted.
 pub(crate) const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 
-/// All that an expired lease proves. If the store was unavailable, the host is fine and has stopped the job.
+/// An expired lease does not prove that the host died. If the store was unavailable, the host is fine
+/// and has stopped the job.
 const FELL_SILENT: &str = "which then died or could not reach the store";
 
 /// The first rule that applies gives the diagnosis, so current obstacles come before past failures.
@@ -133,7 +134,8 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(rerun.diagnosis(facts, DiagnosisKind::HostDied, &headline))
 }
 
-/// A mismatch is only a warning, so it must not hide that the job no longer runs. It may be the cause.
+/// A job with a mismatch has stopped running. The mismatch may be the cause, but it is only a warning
+/// and must not hide that the job has stopped.
 fn stopped_with_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     if !facts.has_stopped_with_mismatch() {
         return None;
@@ -266,7 +268,7 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
     let host = &who.host;
     let since = facts.time(facts.past.failing_since.unwrap_or(failed_at));
     let past = facts.past;
-    // A scheduled job has to succeed, whatever has kept it from that.
+    // Only an unscheduled job is excused for being stopped. A scheduled job has to succeed.
     if past.own_failures() < 2 && facts.schedule.is_none() {
         return Some(stopped_runs(facts, run, &since));
     }
@@ -311,7 +313,7 @@ fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: StoreTime) -
         return false;
     }
     match facts.oldest_row(Holder::is_running) {
-        // A run that has long outlived the failed ones has got past their fault.
+        // If the current run has lasted much longer than the failed one, it is past the point of failure.
         Some(running) => {
             facts.past.own_failures() > 1 && is_usual(running.held, Some(failed_run.held))
         }

@@ -165,7 +165,7 @@ pub(super) struct Lane<'a> {
     pub skips: Vec<&'a Skips>,
     /// Due times without a success. Those too close to tell apart are left out.
     pub missed: Vec<i64>,
-    /// The first and the last due time of each series of them.
+    /// The first and the last due time of each series of missed due times.
     pub gaps: Vec<(i64, i64)>,
     pub trouble: Option<DiagnosisKind>,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::store::mysql::facts::{ServerFacts, is_galera};
 use crate::store::{Finding, REPLICA};
 
-/// Three times what a semi-synchronous primary waits by default. The hosts of a URL share it.
+/// Three times what a semi-synchronous primary waits by default. This is the total for all hosts of a URL.
 const ADVISED_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl ServerFacts {

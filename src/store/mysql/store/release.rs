@@ -72,7 +72,7 @@ impl MysqlStore {
             let answers = queries.filter_map(|query| exchange.get(query));
             let old = answers.flat_map(|answer| answer.read(|row| row.entry()).unwrap_or_default());
             let old = old.collect();
-            // After a failure, a later release does it.
+            // After a failure, a later release tries again.
             self.client.trim(old, entry, self.state.retention).ok();
         }
         self.client.dialer.is_holding = false;
