@@ -119,8 +119,8 @@ impl ScheduleState {
         }
     }
 
-    /// Returns the records with the end of a dead run that this start may not take over. The
-    /// start has replaced its lease, which in a store without a history was the only trace of it.
+    /// Returns the records with the end of a dead run added, if this start may not take that run over.
+    /// This start has replaced the dead run's lease, the run's only trace in a store without a history.
     fn records_after_abandoned_run(&self, stage: Stage, answer: &CheckedIn) -> Option<JobRecords> {
         let skip_reason = answer.skip_reason.as_ref()?;
         let is_forbidden = skip_reason.is_out_of_tries() || *skip_reason == SkipReason::TooLate;

@@ -119,7 +119,7 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether the job has got new times or a new grace since a run was started, so that its line is outdated.
+    /// Returns whether the job's times or grace have changed since `run` started.
     fn was_edited_during(&self, run: &Entry) -> bool {
         let started = self.now - run.held - run.waited.unwrap_or_default();
         self.records.edited_at() > Some(started)

@@ -1,8 +1,8 @@
 //! Follows the lines of a key that another line has replaced.
 //!
-//! The alarm follows the line that ran last, so that an edit or a removed line raises none. But a
-//! key may also have two lines, say for weekdays and for Sundays. So a replaced line is followed
-//! in silence, and only if it runs again are its due times in between known to be missed.
+//! A job is overdue by the line that ran last, so editing or removing a line raises no alarm. But a key
+//! may also have two lines, say for weekdays and for Sundays. So a replaced line is still tracked,
+//! without alarms. Its due times count as missed only if that line runs again.
 
 use std::time::Duration;
 
@@ -35,7 +35,8 @@ impl ScheduleState {
         }
         let mut lines = coverage.replaced_lines().to_vec();
         if !coverage.knows_of(last_success) {
-            // Only the last of such successes is known, so any due time before it may have had one.
+            // Some successes did not update this record, and only the last is known. So assume that every
+            // due time before it had a success.
             for line in &mut lines {
                 line.follow_until(self.job.since().taken_as_host_time(), |_| true);
             }
@@ -60,8 +61,9 @@ impl ScheduleState {
         (coverage, gap)
     }
 
-    /// Nothing has checked the clock of an interval's host, and a fast one would invent a gap. The store's
-    /// clock shows only the latest possible start, because the end of the run may have taken long to arrive.
+    /// Moves the start of an interval job back to the latest time that the store's clock allows. The
+    /// host's clock is unchecked for intervals, and a fast clock would invent a gap. The store gives only
+    /// an upper bound, because the report of the run's end may have been delayed.
     fn without_lead_of_clock(&self, due: &Due, entry: &Entry) -> Due {
         let latest = self.job.now - entry.held - entry.waited.unwrap_or_default();
         let latest = latest.taken_as_host_time();
@@ -71,7 +73,8 @@ impl ScheduleState {
         due.clone()
     }
 
-    /// Returns the line that the alarm has followed, if a run replaces it and it is not known yet.
+    /// Returns the job's stored line, if this run has a different line and the stored one is not tracked
+    /// yet.
     fn line_replaced_by(&self, due: &Due) -> Option<ReplacedLine> {
         let calendar = self.job.calendar.as_ref()?;
         let stays = due.calendar().map(Calendar::fields) == Some(calendar.fields());
@@ -171,8 +174,8 @@ impl ReplacedLine {
         now <= third_due_time.max(self.since + FOLLOWED)
     }
 
-    /// Goes through the due times up to a `success` of another line. One is missed unless that
-    /// success covers it, or it `is_excused`.
+    /// Advances through this line's due times up to another line's `success`. A due time counts as missed
+    /// unless that success covers it, or it `is_excused`.
     fn follow_until(&mut self, success: HostTime, is_excused: impl Fn(&Due) -> bool) {
         let Some(calendar) = self.calendar() else {
             return;

@@ -63,7 +63,7 @@ impl DeclaredJob {
                 Some((Every::Calendar(calendar), from))
             }
             (None, Every::Interval(length)) if job.interval() == *length => None,
-            // Its failure has not been reported yet, so the grace must not begin anew.
+            // The job's failure has not been reported yet, so the grace must not restart.
             _ if job.failed_at().is_some() && job.may_recover_within_grace() => {
                 Some((self.every.clone(), before_open_due_time(job)))
             }
@@ -71,9 +71,9 @@ impl DeclaredJob {
         }
     }
 
-    /// The zone that the starts have shown is better than a guess, as long as it is one of the crontab's, and
-    /// these have not changed. Otherwise the zone counts that is due last, which raises no false alarm.
-    /// The stored zone is among those, because a machine in another zone may declare the hosts' crontab.
+    /// Keeps the zone that the starts have shown, if the crontab's possible zones include it and have not
+    /// changed. Otherwise picks the zone in which the job is due last, which raises no false alarm. The
+    /// stored zone is a candidate too, because a machine in another zone may declare the hosts' crontab.
     fn zone_that_replaces(
         &self,
         stored: &Calendar,
@@ -90,8 +90,8 @@ impl DeclaredJob {
     }
 }
 
-/// Returns the moment after which the due time that has no success yet comes next, in any zone. An
-/// edit moves that run, perhaps into the past, but must not make dblock forget it.
+/// Returns a moment up to half a period before the first due time without a success. Counting from there
+/// keeps that run expected, even if an edit or a new zone moves it into the past.
 fn before_open_due_time(job: &ScheduledJob) -> StoreTime {
     let open = job.due_at();
     (open - job.period(open) / 2).max(job.since()).min(job.now)

@@ -1,6 +1,6 @@
-//! A run that hangs, or a block without an end, turns away every start on every host. One of them says so
-//! to cron, once a day.
-//! The same record lets one start say that an interrupted run is not started again.
+//! A hung run, or a block without an end, turns away every start on every host. One start a day reports
+//! that to cron. The same record chooses the start which reports that an interrupted run will not be
+//! restarted.
 
 use super::decision::due::Due;
 use super::decision::progress::renewing_run;
@@ -8,7 +8,7 @@ use super::state::ScheduleState;
 use crate::lock::{Holder, State, Token};
 
 impl ScheduleState {
-    /// Forgets the report of a block that has gone, and of a run that has finished or that another has followed.
+    /// Clears the record of a report once the block is gone, or the run has finished or been replaced.
     pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
         let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
         self.coverage.forget_run_report(|run| {
@@ -19,8 +19,8 @@ impl ScheduleState {
         });
     }
 
-    /// Returns whether another start has lately reported the run that makes this one give up. If none
-    /// has, this one is recorded as doing so.
+    /// Returns whether another start has recently reported the run that holds the key. If not, records
+    /// this start as the reporter.
     pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
         renewing_run(holders).is_some_and(|run| {
             let is_of_job = self.job.is_lease_of_job(run, Some(due));
@@ -28,7 +28,7 @@ impl ScheduleState {
         })
     }
 
-    /// Returns whether a start that may not run the job is the one to say that its run was interrupted.
+    /// Returns whether this start, which may not run the job, has to report the interrupted run.
     pub(super) fn reports_abandoned_run(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let run = self.job.interrupted_run_for(due, holders);
         run.is_some_and(|run| self.reports(Some(run.token), due))

@@ -20,8 +20,8 @@ impl ScheduleState {
         self.coverage.overrun().filter(|overrun| overrun.count > 0)
     }
 
-    /// Returns a due time that a long run has cost, although the job's line does not expect that.
-    /// `is_idle` says that no host holds the key or waits for it.
+    /// Returns a due time that was skipped because of an unexpectedly long run. `is_idle` says that no
+    /// host holds the key or waits for it.
     pub(crate) fn skipped_due_time(&self, is_idle: bool) -> Option<StoreTime> {
         let (job, overrun) = (&self.job, self.overrun()?);
         let due = overrun.skipped?.taken_as_store_time();
@@ -99,8 +99,8 @@ impl ScheduleState {
     }
 }
 
-/// A frequent job usually has a lock just so that starts are skipped while it runs. Any other job can
-/// declare its length.
+/// Returns whether a run may outlast a due time. A job that is due more often than hourly usually has a
+/// lock for just that reason. Other jobs declare their length with `--timeout` or `--grace`.
 fn expects_overrun(due: &Due, run: &Entry, length: Duration) -> bool {
     let has_timeout = run.grant.owner.time_limit().is_some_and(|it| it.is_own);
     due.spacing() < HOUR || has_timeout || due.policy.grace >= Some(length)

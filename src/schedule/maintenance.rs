@@ -25,8 +25,8 @@ impl ScheduleState {
             .set_maintenance(self.maintenance_after(holders));
     }
 
-    /// A scheduler may start a job late, within its grace. A block that turns its first start away has
-    /// then covered a due time that lies before it.
+    /// Extends the window back to a due time whose first start came late, but within the grace, and was
+    /// blocked. For example: due at 02:00, blocked from 02:05, started at 02:10.
     pub(super) fn extend_maintenance_to(&mut self, due: &Due, holders: &[Holder]) {
         let record = self.job.records.record(due);
         let is_first_start = record.is_some_and(|it| it.started() == due.started)
@@ -53,8 +53,8 @@ impl ScheduleState {
         }
     }
 
-    /// A new zone moves the first due time without a success. Whether maintenance covers it was settled
-    /// by the times `before`, because cron has gone by those.
+    /// Keeps the first open due time excused when a change of zone moves it. The times `before` the
+    /// change decide whether maintenance covers it, because cron used those times.
     pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
         let (old, new) = (before.job.due_at(), self.job.due_at());
         if let Some(mut maintenance) = self.coverage.maintenance()
@@ -69,7 +69,7 @@ impl ScheduleState {
     fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
         let known = self.coverage.maintenance();
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
-            // It may have been removed before its time.
+            // The block may have been removed early.
             let mut known = known?;
             known.until = known.until.min(self.job.now);
             return Some(known);
@@ -98,8 +98,8 @@ impl ScheduleState {
         self.maintenance_after(holders) != self.coverage.maintenance()
     }
 
-    /// Returns whether another start has reported the block that makes this one give up. If none
-    /// has, this one is recorded as doing so. A block without an end is reported again each day.
+    /// Returns whether another start has reported the block. If not, records this start as the reporter.
+    /// A block without an end is reported again each day.
     pub(super) fn has_reported_block(&mut self, due: &Due, holders: &[Holder]) -> bool {
         match holders.iter().find(|row| row.state == State::Blocked) {
             Some(block) if block.is_maintenance() => {

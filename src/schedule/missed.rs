@@ -38,20 +38,21 @@ impl ScheduleState {
         job.records.gaps().chain(current)
     }
 
-    /// Returns whether the records no longer have a success that ended `at`: they end before it, or
-    /// have it within a gap after the due time `known`.
+    /// Returns whether the store has lost the success that ended `at`, as after a restore. Either the
+    /// last recorded success is older, or `at` lies in a gap after the due time `known`.
     pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
         let job = &self.job;
-        // A resolution leaves a due time open that is within its grace, which may be that of the success.
+        // A resolution does not settle a due time that is within its grace. The lost success may have
+        // been for that due time.
         let resolution = job.records.resolution.as_ref();
-        // A host with a fast clock may have finished before it.
+        // A host with a fast clock may have finished before that due time.
         let by_fast_clock = at + default_grace(job.period(job.due_at()));
         if resolution.is_some_and(|it| it.at >= at)
             && !job.may_have_begun(job.due_at(), by_fast_clock)
         {
             return false;
         }
-        // The job has become known anew since then, as after `retire`.
+        // The schedule was created again after the success, as after `retire`.
         if !job.records.was_ever_settled() && job.since() > at {
             return false;
         }
@@ -143,8 +144,8 @@ impl ScheduleState {
         is_new.then_some(gap)
     }
 
-    /// The line may have been edited without a declaration, so that nobody knows when. The gap then begins
-    /// once both the old and the new line were due, and has the due times of the rarer one.
+    /// Returns the gap under the job's current times. An undeclared edit has no known date, so the gap
+    /// then begins once both the old and the new line were due, and counts the rarer line's due times.
     fn missed_at_current_times(&self, due: &Due) -> Option<Missed> {
         let open = self.job.due_at_current_times();
         let first = match due.calendar() {
@@ -163,8 +164,8 @@ impl ScheduleState {
         by_old_line.filter(|it| it.count < gap.count).or(Some(gap))
     }
 
-    /// Returns the first due time without a success, if a host has started the job for it, and the start
-    /// for `due` is too far from it to take its place. No edit takes such a loss back.
+    /// Returns the first due time without a success, if it has a recorded start and is too far from `due`
+    /// to be replaced by it. Such a due time stays missed even if the line is edited.
     fn started_due_time_before(&self, due: &Due) -> Option<StoreTime> {
         let first = self.job.due_at_current_times();
         let mut records = self.job.records.due_times().iter();

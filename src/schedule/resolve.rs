@@ -12,7 +12,7 @@ use crate::lock::{Holder, Now, State, to_millis};
 use crate::records::{Resolved, ScheduleRow, Stamp, mark_gap_notified};
 use crate::system::moment::StoreTime;
 
-/// Settles the due times that are in trouble. Returns the lease of a job that is running instead.
+/// Settles the failed or missed due times. If the job is running, returns its lease instead.
 pub(crate) fn resolve(
     rows: &mut Rows,
     by: &str,
@@ -50,7 +50,8 @@ pub(crate) fn resolve(
 }
 
 impl ScheduledJob {
-    /// Returns whether the job has a due time without a success that is not simply still to be run.
+    /// Returns whether a due time needs resolving, for example because its run has died. A due time that
+    /// is only waiting for its first run does not.
     pub(crate) fn has_troubled_due_time(&self, holders: &[Holder]) -> bool {
         let has_died =
             |row: &Holder| row.state == State::Expired && self.is_lease_of_job(row, None);
@@ -81,8 +82,8 @@ impl ScheduledJob {
         }
     }
 
-    /// A person may try an interval job out before it is due. If that run has failed, its resolution covers
-    /// as little as its success would have, so that it does not cancel the scheduler's next run.
+    /// Returns the stamp that a resolution covers. For a failed manual run of an interval job that was
+    /// not yet due, this is the run's own short stamp, so the scheduler's next run still happens.
     fn stamp_to_resolve(&self, due: &Due) -> Stamp {
         let is_early = due.is_interval() && due.at.taken_as_store_time() < self.due_at();
         match self.records.last_tried_due() {

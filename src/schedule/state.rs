@@ -94,8 +94,8 @@ impl ScheduleState {
     pub(crate) fn decisive(mut copies: Vec<Self>) -> Option<Self> {
         copies.sort_by_key(Self::staleness);
         let skips = |copy: &Self| copy.answer.as_ref()?.skip_reason.clone();
-        // One that has missed the beginning of a run, or a resolution, has just recorded a run of its
-        // own, and so looks as new.
+        // A server that has missed the beginning of a run, or a resolution, has just recorded this
+        // start's run. Its copy therefore looks as recent as the others.
         let forbids_run = |copy: &Self| {
             skips(copy).is_some_and(|reason| {
                 reason.is_out_of_tries() || matches!(reason, SkipReason::Resolved { .. })

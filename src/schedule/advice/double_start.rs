@@ -19,8 +19,8 @@ const AT_ONCE: Duration = Duration::from_secs(5);
 /// Two different commands that one machine has started in the same minute.
 struct TwoCommands {
     digests: [u32; 2],
-    /// Whether all that differs may be the time of day. If the starts are some seconds apart, that
-    /// may be so for any long number.
+    /// Whether the commands may differ only in a time of day, such as `02:00:01`. If the starts are some
+    /// seconds apart, any long number may be such a time.
     may_differ_in_time: bool,
     /// The one that did not run.
     other_job: JobIdentity,
@@ -83,7 +83,7 @@ impl Observer<'_> {
     /// Compares a start with the first of its machine, which is not the machine of the run.
     fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
         let Pair { due, run, .. } = pair;
-        // The ids of an earlier version's run may be equal although its command is not.
+        // A run of an earlier version may have the same job id although its command differs.
         let may_differ = pair.runner.is_none() && due.identity.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
         let first_start = self.watch(pair, differs)?;

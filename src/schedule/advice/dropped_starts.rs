@@ -30,7 +30,7 @@ impl Observer<'_> {
             return None;
         }
         let delay = self.time_since_serving_start(due, holders);
-        // A start within the grace is recorded too, because it makes the host's next one its second.
+        // Record a start within the grace too, so that the host's next start is recognized as its second.
         let is_only_start_of_host =
             due.is_interval() && delay >= SAME_TICK && self.is_only_start_of_host(due, holders);
         if is_only_start_of_host || delay <= due.grace() {
@@ -60,8 +60,8 @@ impl Observer<'_> {
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
     }
 
-    /// Each host may start an interval job at a time of its own. Returns whether this is its only
-    /// start in the interval, as far as is known, and records it.
+    /// Records a start, and returns whether it is its host's only known start in the interval. Each host
+    /// may start an interval job at a different time.
     fn is_only_start_of_host(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair(due) else {
             let running = renewing_run(holders);
@@ -77,8 +77,9 @@ impl Observer<'_> {
         first_start.is_none_or(|first| are_together(first.at, due.started))
     }
 
-    /// Returns whether the last runs have gained half an interval on it. Hosts that each start once,
-    /// less than half of it apart, cannot do that. Pods with a new name for each start can.
+    /// Returns whether the last runs are, in total, half an interval ahead of schedule. Hosts that each
+    /// start once, less than half an interval apart, cannot cause that. Pods with a new name for each
+    /// start can.
     fn runs_too_often(&self, due: &Due) -> bool {
         let by_scheduler = self
             .job

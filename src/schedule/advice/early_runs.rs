@@ -49,7 +49,7 @@ impl Observer<'_> {
 }
 
 impl Advice<'_> {
-    /// Returns the mismatch in its own words, if the latest run was found to be early.
+    /// Returns [`Mismatch::TooOften`] if one of the last two runs was early.
     pub(super) fn early_runs(&self) -> Option<Mismatch> {
         let records = self.job.records.due_times();
         let mut last_two = records.iter().rev().take(2);

@@ -40,7 +40,8 @@ impl<'a> Advice<'a> {
         })
     }
 
-    /// Names that host only if it has started the job within the last two periods.
+    /// Like [`Self::clock_mismatch`], but only if the host has started the job within the last two
+    /// periods.
     fn current_clock_mismatch(&self) -> Option<Mismatch> {
         let clock = self.job.wrong_clock()?;
         if self.job.now > clock.at + self.job.interval() * 2 {
@@ -49,8 +50,8 @@ impl<'a> Advice<'a> {
         self.clock_mismatch()
     }
 
-    /// Returns the difference of the last two due times. For the latest, the other job may not have
-    /// started yet.
+    /// Returns a difference of commands seen at one of the last two due times. The latest alone is not
+    /// enough, because the other job may not have started yet.
     pub(super) fn current_difference(&self) -> Option<&'a CommandDifference> {
         let difference = self.job.records.command_difference()?;
         let mut last_two = self.job.records.due_times().iter().rev().take(2);

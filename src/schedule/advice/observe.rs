@@ -10,7 +10,7 @@ use crate::schedule::decision::skip_reason::SkipReason;
 use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
-    /// Records what a start shows, and returns what it has to say if it runs nothing.
+    /// Records the evidence from a start, and returns the remarks to print if the start runs nothing.
     pub(in crate::schedule) fn observe(
         &mut self,
         stage: Stage,

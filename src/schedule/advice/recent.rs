@@ -26,8 +26,8 @@ impl JobRecords {
         self.due_times()[..self.position(due)?].last()
     }
 
-    /// Returns whether a due time is the one before that of a start: the last that had a start, or
-    /// the last of the start's own line.
+    /// Returns whether `due_time` directly precedes the due time of a start, either in the records or in
+    /// the start's own calendar.
     pub(super) fn precedes(&self, due_time: HostTime, due: &Due) -> bool {
         let recorded = self.record_before(due).map(|record| record.stamp.at);
         recorded == Some(due_time) || due.previous == due_time

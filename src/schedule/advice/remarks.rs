@@ -20,7 +20,8 @@ pub(crate) struct Remarks {
 }
 
 impl Remarks {
-    /// Adds those of a later check-in. The store gives each thing to report to only one of them.
+    /// Merges the remarks of a later check-in. Earlier reports are kept, because the store hands out each
+    /// only once.
     pub(crate) fn update(&mut self, later: Self) {
         *self = Self {
             warning: self.warning.take().or(later.warning),

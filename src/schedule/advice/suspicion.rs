@@ -12,15 +12,15 @@ use crate::records::variants::{Commands, Suspicion};
 use crate::schedule::decision::due::{DAY, Due, HOUR};
 use crate::system::moment::HostTime;
 
-/// For this long after a suspicion has arisen, a further command belongs to it: its host may have
-/// been off at first.
+/// For this long after a suspicion arises, a new command joins it instead of raising another. The
+/// command's host may have been off at first.
 const SETTLING: Duration = DAY.saturating_mul(7);
 
 /// A shorter pause may be a host that is off during a deployment.
 const PAUSE: Duration = DAY.saturating_mul(2);
 
-/// A command shows only if it differs from that of the run, which depends on who gets the lock. For a
-/// frequent job, a few due times without it therefore do not prove that the hosts agree.
+/// A command is noticed only if it differs from the run's, which depends on who gets the lock. So a
+/// command has to be absent for this long before the hosts of a frequent job count as agreeing.
 const ABSENCE: Duration = HOUR.saturating_mul(3);
 
 impl Suspicion {
@@ -33,9 +33,11 @@ impl Suspicion {
         have_one_id(&self.jobs)
     }
 
-    /// Returns whether `count` commands, among them `jobs`, are more than it was about.
+    /// Returns whether `count` commands, among them `jobs`, call for a new suspicion in place of this
+    /// one.
     fn is_outgrown_by(&self, jobs: &[JobIdentity; 2], count: usize, due_time: HostTime) -> bool {
-        // Its examples follow the latest starts, so it may have had different ids before.
+        // The examples follow the latest starts, so a printed suspicion may have had different ids
+        // before.
         let is_clearer = !self.is_printed() && self.has_one_id() && !have_one_id(jobs);
         let has_settled = due_time.since(self.first) > SETTLING;
         is_clearer || (has_settled && count > self.count)

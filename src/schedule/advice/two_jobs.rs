@@ -118,7 +118,7 @@ impl Observer<'_> {
         mismatch
     }
 
-    /// Returns the recorded difference, if the one within a pair is a part of it.
+    /// Returns the recorded difference, if this pair's two commands continue it.
     fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
         let (skipped, run) = (&pair.due.identity.job, &pair.run);
         let difference = self.job.records.command_difference()?;

@@ -1,4 +1,4 @@
-//! Cron schedules. A calendar works on either clock, and answers by the one that it is asked with.
+//! Cron schedules. A calendar takes a host's time or the store's, and returns times on the same clock.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -39,7 +39,7 @@ impl Calendar {
         &self.fields
     }
 
-    /// Returns it in `zone`, unless it has one.
+    /// Returns the calendar in `zone`, unless it has a zone of its own.
     pub(crate) fn or_in(&self, zone: &TimeZone) -> Self {
         self.in_zone(self.zone.as_ref().unwrap_or(zone).clone())
     }
@@ -72,7 +72,7 @@ impl Calendar {
         self.zone().to_offset(moment).seconds()
     }
 
-    /// Returns that offset if the zone has no name by which another host could find it.
+    /// Returns the offset from UTC, if the zone has no name by which another host could find it.
     pub(in crate::schedule) fn nameless_offset(&self, moment: HostTime) -> Option<i32> {
         match self.zone().iana_name() {
             Some(_) => None,
@@ -80,8 +80,8 @@ impl Calendar {
         }
     }
 
-    /// Returns it for a reader who knows only the `offset` of its zone at `moment`. The reader's
-    /// own zone is better if it agrees, because it also knows when the clocks change.
+    /// Gives a calendar without a zone the fixed `offset` that was recorded for `moment`. Keeps the local
+    /// zone if it has the same offset then, because a real zone also knows when the clocks change.
     pub(in crate::schedule) fn or_at_offset(self, offset: Option<i32>, moment: HostTime) -> Self {
         if self.zone.is_none()
             && let Some(seconds) = offset
@@ -118,7 +118,7 @@ impl Calendar {
         (shortest, longest)
     }
 
-    /// Returns whether the fields have each time that those of `other` have.
+    /// Returns whether each due time of `other` is also one of this calendar, ignoring zones.
     pub(crate) fn includes(&self, other: &Self) -> bool {
         other.is_never_later_than(self, Duration::ZERO)
     }

@@ -50,15 +50,15 @@ impl HostClock {
 }
 
 impl ScheduledJob {
-    /// Returns the last start with another time than the store's, unless that was long ago.
+    /// Returns the last start whose clock disagreed with the store's, unless that was long ago.
     pub(in crate::schedule) fn wrong_clock(&self) -> Option<&WrongClock> {
         let remembered_for = (self.interval() * 2).max(DAY);
         let clock = self.records.wrong_clock();
         clock.filter(|clock| self.now <= clock.at + remembered_for)
     }
 
-    /// Judges the clock of a host that started `waited` ago. Also returns the record of
-    /// wrong clocks, as it is with this start.
+    /// Judges the clock of a host that started `waited` ago. Also returns the updated record of wrong
+    /// clocks.
     pub(in crate::schedule) fn judge_clock(
         &self,
         due: &Due,

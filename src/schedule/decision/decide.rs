@@ -1,4 +1,4 @@
-//! The question of a start, and the answer.
+//! A start's check-in, and the decision whether it runs the job.
 
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ pub(in crate::schedule) struct Decision {
     /// Whether it uses up one of the places in the key's queue.
     pub takes_queue_place: bool,
     pub clock: HostClock,
-    /// The record of wrong clocks, as it is with this start.
+    /// The record of wrong clocks, updated for this start.
     pub wrong_clock: Option<WrongClock>,
 }
 

@@ -22,7 +22,8 @@ pub(in crate::schedule) const MINUTE: Duration = Duration::from_secs(60);
 pub(in crate::schedule) const HOUR: Duration = Duration::from_secs(3600);
 pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
 
-/// How early a start may be for its due time. One that cron makes in the minute before is earlier.
+/// How early a start may be for its due time. Less than a minute, so that cron's start at 01:59 does not
+/// count for 02:00.
 const EARLY: Duration = Duration::from_secs(50);
 
 /// How far apart two lines for one key may be and still share a run, unless `--grace` says.
@@ -31,7 +32,7 @@ const STAGGER: Duration = Duration::from_secs(1800);
 /// How much of its `--wait` a start keeps for the store, however many hosts are preferred to it.
 const TIME_TO_GET_THE_LOCK: Duration = Duration::from_secs(10);
 
-/// How much of its grace a start keeps, however many hosts are preferred to it, unless that is more than half.
+/// The part of the grace that a start never spends waiting for preferred hosts. Capped at half the grace.
 const GRACE_KEPT: Duration = Duration::from_secs(300);
 
 /// How long a manual run of an interval job suppresses cron's runs.
@@ -74,8 +75,8 @@ pub(in crate::schedule) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) 
     one.max(other).since(one.min(other))
 }
 
-/// Returns whether a start is the nearest to a day after an `earlier` one, or later, if starts are `period`
-/// apart. That also holds when the clocks change.
+/// Returns whether about a day or more lies between two starts. The tolerance is half a `period`, up to
+/// 90 minutes, so a daily job also qualifies on a day of 23 hours.
 pub(crate) fn is_a_day_after(started: HostTime, earlier: HostTime, period: Duration) -> bool {
     distance(started, earlier) + (period / 2).min(HOUR * 3 / 2) >= DAY
 }
@@ -211,7 +212,7 @@ impl Due {
         all.take_while(move |at| *at <= end)
     }
 
-    /// Returns the same invocation by another reading of its schedule or its clock.
+    /// Returns this start with its due times recomputed for another schedule or start time.
     pub(in crate::schedule) fn moved(&self, every: Every, started: HostTime) -> Self {
         let [previous, at, next] = due_times(&every, started);
         Self {
@@ -288,7 +289,7 @@ impl Due {
         self.delay().saturating_sub(set_back) <= self.grace()
     }
 
-    /// Returns whether a line for cron to mail is due again, if the last came from a start at `earlier`.
+    /// Returns whether a daily message is due again, if the start at `earlier` printed the last one.
     pub(crate) fn is_a_day_after(&self, earlier: HostTime) -> bool {
         is_a_day_after(self.started, earlier, self.period())
     }
@@ -309,7 +310,8 @@ impl Due {
         self.within_latest_start(self.remaining() / 2)
     }
 
-    /// Shortens a wait to what `--wait` allows. That counts from the due time, except for a person.
+    /// Shortens a wait to what `--wait` allows. The limit counts from the due time, or with `--trigger
+    /// manual` from the start.
     fn within_latest_start(&self, wait: Duration) -> Duration {
         let from = if self.trigger == Trigger::Forced {
             self.started

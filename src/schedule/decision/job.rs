@@ -32,7 +32,7 @@ impl ScheduledJob {
     pub(in crate::schedule) fn read(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
         let records = JobRecords::read(row, rows, now);
         let now = now.store_time();
-        // The zone's offset is that at the due time after the last run's.
+        // The stored offset is valid for the due time that follows the last run.
         let last_due = records.last_run().map(|run| run.due);
         let next_due = last_due.unwrap_or(now.taken_as_host_time()) + row.period();
         let calendar = row.cron_expression().parse::<Calendar>().ok();

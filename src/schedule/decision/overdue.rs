@@ -18,7 +18,8 @@ impl ScheduledJob {
     pub(crate) fn late(&self) -> Option<Duration> {
         let due = self.late_from()?;
         let late = self.now.since(due);
-        // The default grace of the old times had passed, whatever that of the new ones is.
+        // A job that was overdue before an edit stays overdue, even if its new times have a longer
+        // default grace.
         let was_overdue = self.records.overdue_edit().is_some() && self.records.grace().is_none();
         if !(was_overdue || self.is_past_grace(due, self.now)) || self.has_timely_run(due) {
             return None;
@@ -106,7 +107,7 @@ impl ScheduledJob {
         let first = Due::starting_at(self.every(), first_due.taken_as_host_time());
         // A host with a fast clock may finish before the job is due by the store's.
         let tried = self.records.last_tried_due();
-        // After the next run, only the due time of the last success is left to show that.
+        // Once another run has ended, only the due time of the last success shows such an early finish.
         let was_last_success = self
             .records
             .last_successful_dues()
@@ -118,7 +119,8 @@ impl ScheduledJob {
         due_at.taken_as_store_time()
     }
 
-    /// The job has become known by the store's clock, and a host with a fast one starts it before it is due.
+    /// Returns the due time of the job's first start. The schedule's creation is dated by the store's
+    /// clock, so it may precede that due time if the host's clock is fast.
     fn due_time_of_first_start(&self, calendar: &Calendar) -> StoreTime {
         let due = self.every().due_time_of(self.since());
         let next = calendar.next(due);
@@ -152,8 +154,8 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether a run that has begun by `moment` can be that for a due time. The due times of an
-    /// interval are estimates, and a run counts for half an interval.
+    /// Returns whether a run that began by `moment` can count for `due`. The due times of an interval are
+    /// estimates, so the run may be half an interval early.
     pub(crate) fn may_have_begun(&self, due: StoreTime, moment: StoreTime) -> bool {
         match self.calendar {
             Some(_) => due <= moment,
@@ -212,7 +214,7 @@ impl ScheduledJob {
         self.tolerates_failure(self.due_at()) && !self.is_overdue()
     }
 
-    /// Returns whether `--grace` is so long that the run after that for `due` fits into it.
+    /// Returns whether `--grace` is at least two periods, so that the next run can make up for a failure.
     pub(in crate::schedule) fn tolerates_failure(&self, due: StoreTime) -> bool {
         self.records.grace().is_some() && self.grace(due) >= self.period(due) * 2
     }

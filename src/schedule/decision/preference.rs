@@ -1,6 +1,7 @@
 //! `--prefer`: a host lets those that are preferred to it ask for the lock first.
 //!
-//! A host that finds the job done does not wait. That is all. So hosts need not agree on the list, and one that is dead only delays the job.
+//! The preference is only a delay, which a host skips if the job is done. So hosts need not agree on the
+//! list, and a dead preferred host only makes the job late.
 
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ impl Preference {
         names.filter(|name| !name.is_empty())
     }
 
-    /// Returns how long this host waits, if even the last one has only `slack`.
+    /// Returns this host's delay, scaled so that even the last host waits at most `slack`.
     pub(super) fn delay_within(&self, slack: Duration) -> Duration {
         HEAD_START.min(slack / self.last_step) * self.steps
     }

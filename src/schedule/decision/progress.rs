@@ -9,8 +9,8 @@ use crate::lock::{Holder, Kind, State, Terms};
 use crate::records::JobIdentity;
 
 impl ScheduledJob {
-    /// Returns whether a lease, in whatever state, is that of a run of this job. `start` adds its own
-    /// command to the one that has run last.
+    /// Returns whether a lease, in any state, belongs to a run of this job. The lease's command is
+    /// compared with the last run's, and with the command of `start` if given.
     pub(in crate::schedule) fn is_lease_of_job(&self, row: &Holder, start: Option<&Due>) -> bool {
         let last_run = self.records.last_run();
         // A run records its beginning only after the grant, and not at all without `--every`.
@@ -59,8 +59,8 @@ impl ScheduledJob {
 }
 
 impl Due {
-    /// Returns whether a lease is young enough to be that of a run for this due time. That is reason
-    /// enough to stand by, but not to leave the job to it.
+    /// Returns whether a lease is recent enough to belong to a run for this due time. The start then
+    /// stands by, but cannot skip the job: the lease may be another command's.
     pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
         row.state == State::Held && row.kind == Kind::Run && self.is_within_reach(row.held, waited)
     }
@@ -75,7 +75,7 @@ pub(in crate::schedule) fn renewing_run(holders: &[Holder]) -> Option<&Holder> {
     holders.iter().find(|row| row.is_running())
 }
 
-/// Includes a run that is silent or revoked, because its processes may still be there.
+/// Returns whether a lease may still have processes. That includes a silent or revoked run.
 pub(crate) fn may_have_job(row: &Holder) -> bool {
     row.state.is_live() && row.kind == Kind::Run
 }

@@ -17,7 +17,7 @@ impl ScheduledJob {
         (run.had_job && run.end != RecordedRunState::HasResult && !is_running).then_some(run)
     }
 
-    /// Returns the interrupted run, if another start has made it for the due time of this one.
+    /// Returns another start's interrupted run for the same due time.
     pub(in crate::schedule) fn interrupted_run_for(
         &self,
         due: &Due,
@@ -27,7 +27,7 @@ impl ScheduledJob {
             .and(self.interrupted_run(holders))
     }
 
-    /// Includes a run in progress, but not the start's own.
+    /// Counts the runs for this due time that are interrupted or in progress, except the start's own.
     pub(in crate::schedule) fn runs_without_result(&self, due: &Due) -> u16 {
         let record = self.records.record(due);
         let earlier = record.map_or(0, DueRecord::earlier_interruptions);
@@ -35,7 +35,7 @@ impl ScheduledJob {
         earlier.saturating_add(last.is_some_and(|run| !run.end.is_closed()).into())
     }
 
-    /// Includes a run in progress.
+    /// Returns whether the last run was interrupted or is still in progress.
     pub(in crate::schedule) fn last_run_has_no_result(&self) -> bool {
         self.records
             .last_run()
@@ -80,7 +80,7 @@ impl ScheduledJob {
         (due.matches(run.stamp) && !self.has_recorded_success(&due)).then_some(&run.host)
     }
 
-    /// Returns the same for the due times of a gap.
+    /// Like [`Self::host_of_only_run`], for the due times of a gap.
     pub(crate) fn host_of_only_run_in(&self, gap: Missed) -> Option<&str> {
         let mut begun = self.records.only_runs().iter();
         let run = begun
@@ -88,7 +88,8 @@ impl ScheduledJob {
         Some(&run.host)
     }
 
-    /// Returns the last run for a due time, unless the start has begun it in a call that is repeated.
+    /// Returns the last run for a due time, except the start's own run, which a repeated check-in would
+    /// find.
     fn last_run_of_others(&self, due: &Due) -> Option<Run> {
         let is_own = |run: &Run| run.started == due.started && run.job == due.identity.job;
         self.records.run_for(due).filter(|run| !is_own(run))

@@ -132,7 +132,8 @@ impl ScheduledJob {
     fn done_row_covers(&self, due: &Due, row: &Holder, waited: Duration) -> bool {
         match due.every {
             Every::Interval(length) => {
-                // The first age survives a reboot, the second a change of the interval.
+                // The age derived from `remaining` survives a reboot, and `held` survives a change of the
+                // interval.
                 let age = length.saturating_sub(row.remaining).max(row.held);
                 let age_at_start = age.saturating_sub(waited);
                 // A person who tries the job out must not cancel the scheduler's next run.

@@ -68,6 +68,7 @@ pub(crate) struct Admission {
     pub last_due: Option<HostTime>,
     /// The host of the interrupted run that this start takes over from, known after its grant.
     pub restart_of: Option<String>,
-    /// Whether this is the start to report that its due time's run was interrupted, and gets no other.
+    /// Whether this start has to report that the due time's run was interrupted and will not be
+    /// restarted.
     pub reports_interruption: bool,
 }

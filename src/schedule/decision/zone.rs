@@ -1,9 +1,9 @@
 //! Chooses the time zone in which a start is read.
 //!
-//! Debian's cron passes `CRON_TZ` on without obeying it. So even a zone that `--every` names may not
-//! be the scheduler's, if it only repeats that variable. A start that is near its due time in just one of the
-//! two zones shows which it is. Until one has, the zone counts whose next due time is later, so that neither
-//! kind of cron raises a false alarm.
+//! Debian's cron passes `CRON_TZ` on without obeying it. So a zone that `--every` copies from that
+//! variable may not be the scheduler's. A start that is near its due time in just one of the two zones
+//! reveals the scheduler's zone. Until then, dblock uses the zone whose next due time is later, so that
+//! neither kind of cron raises a false alarm.
 
 use super::calendar::Calendar;
 use super::due::{Due, NEAR};
@@ -38,7 +38,8 @@ impl ScheduledJob {
         if takes_named { named } else { unnamed }
     }
 
-    /// Returns what the starts so far have shown. Earlier versions leave only the starts themselves.
+    /// Returns whether cron obeys `CRON_TZ`, if known. Earlier versions do not record that, so it is also
+    /// derived from the recorded starts.
     fn is_cron_tz_obeyed(&self, due: &Due) -> Option<bool> {
         let is_near = |record: &&DueRecord| record.started().since(record.stamp.at) < NEAR;
         let mut near_starts = self.records.due_times().iter().rev().filter(is_near);
@@ -92,7 +93,8 @@ impl ScheduledJob {
     }
 }
 
-/// Returns whether a start's scheduler obeys `CRON_TZ`, if it is near its due time either in that zone or in another.
+/// Returns whether the scheduler obeys `CRON_TZ`. Returns `None` if the start is near a due time in both
+/// zones, or in neither.
 fn shown_by(due: &Due) -> Option<bool> {
     let fits_named = due.in_named_zone()?.is_near_due_time();
     (fits_named != due.in_unnamed_zone().is_some()).then_some(fits_named)

@@ -220,7 +220,7 @@ impl CellChange {
 pub(crate) enum Mutation {
     /// A new lease, in place of an old cell if there is one.
     Granted(String),
-    /// The same, but for a cell that is not a lease.
+    /// Like [`Mutation::Granted`], for a cell that is not a lease.
     New(String),
     /// The same cell with this text, renewed now.
     Renewed(String),

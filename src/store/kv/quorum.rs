@@ -4,8 +4,8 @@
 //! half of them have granted it. Two holders would need a server that has granted the same
 //! slot to both.
 //!
-//! A lease gets the largest token of all its servers, and is granted once a majority has stored
-//! it. The next holder needs one of these, so its token is larger.
+//! A lease gets the largest token that any of its servers has issued, and is granted once a majority has
+//! stored that token. The next holder needs a server of that majority, so its token is larger.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -47,7 +47,7 @@ pub(crate) struct Quorum<C> {
     servers: Vec<KvStore<C>>,
     /// Longest time for an attempt.
     limit: Duration,
-    /// What to say about the last call, with the next report of a connection.
+    /// A warning about the last call, which goes out with the next connection report.
     advice: Option<String>,
 }
 
@@ -122,7 +122,8 @@ impl<C: KvBackend> Quorum<C> {
         })
     }
 
-    /// Returns how many of these answers make a majority together with the silent servers.
+    /// Returns how many answers have to agree for a majority, if the silent servers are assumed to agree
+    /// too. With five servers and four answers, that is two.
     fn majority_of<T>(&self, answers: &[T]) -> usize {
         self.needed() - (self.servers.len() - answers.len())
     }
@@ -148,8 +149,8 @@ impl<C: KvBackend> Quorum<C> {
         self.agreed(answers)
     }
 
-    /// Like [`Self::ask`], for a call that reads a key. Afterwards each server that has answered
-    /// remembers as much of the key as any other, so restarts in turn lose nothing.
+    /// Like [`Self::ask`], for a call that reads a key. It also copies the key's newest records to each
+    /// server that has answered, so a rolling restart loses nothing.
     fn ask_about<T: Send>(
         &mut self,
         key: &Key,
@@ -160,8 +161,8 @@ impl<C: KvBackend> Quorum<C> {
         self.agreed(answers)
     }
 
-    /// Copies a key's records to those of these servers that are behind. It works from what they
-    /// have just answered, so it costs nothing while they agree.
+    /// Copies a key's records to the `servers` that lag behind. It compares their cached answers first,
+    /// so it sends no request while they agree.
     fn share_records(&mut self, key: &Key, servers: &[usize]) {
         let (lagging, _) = self.lagging(key, servers);
         if lagging.is_empty() {
@@ -174,7 +175,7 @@ impl<C: KvBackend> Quorum<C> {
         self.each_of(&lagging, |server| server.catch_up(key, &sources));
     }
 
-    /// Returns those of these servers that remember less than another, and what they have to copy.
+    /// Returns the `servers` whose records of a key are outdated, and the snapshots to copy from.
     fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(RecordKind, Snapshot)>) {
         let snapshot_of = |server: &usize| self.servers[*server].remembered(key);
         let snapshots = Vec::from_iter(servers.iter().map(snapshot_of));
@@ -209,8 +210,8 @@ impl<C: KvBackend> Quorum<C> {
         Err(last)
     }
 
-    /// Asks the others for the lease that the server `lead` has granted. It is busy if too
-    /// few grant it.
+    /// Asks the other servers for the lease that `lead` has granted. Returns `Busy` if no majority grants
+    /// it.
     fn complete(&mut self, request: &Request, lead: usize, granted: &Acquired) -> Result<Acquired> {
         let answers = self.each(|number, server| {
             if number == lead {
@@ -266,8 +267,8 @@ impl<C: KvBackend> Quorum<C> {
         Ok(Acquired::Busy(common(busy.collect(), 1)))
     }
 
-    /// Gives a lease to the servers that lack it, because they were down when it was granted,
-    /// or have lost it to a client that the others refused.
+    /// Copies a lease to the servers that lack it. Such a server was down at the grant, or gave the slot
+    /// to a client that got no majority.
     fn spread(&mut self, grant: &Grant, lacking: &[usize]) {
         let mut known = self.servers.iter().filter_map(|server| server.own.clone());
         if let Some(row) = known.find(|row| row.grant == *grant && !lacking.is_empty()) {
@@ -284,8 +285,8 @@ fn answering<T>(answers: &[Result<T>]) -> Vec<usize> {
         .collect()
 }
 
-/// Returns the rows that at least `needed` servers have. Those of a lease that only a few
-/// have are left over from an attempt, or from a release that did not reach them.
+/// Returns the rows that at least `needed` servers have. A row on fewer servers is left over from a
+/// failed attempt, or from a release that did not reach those servers.
 fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
     let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
     rows.sort_by_cached_key(place);
@@ -315,7 +316,7 @@ impl<C: KvBackend> Backend for Quorum<C> {
 }
 
 impl<C: KvBackend> Locks for Quorum<C> {
-    /// All competitors ask the same server first, so that one of them gets the others.
+    /// All clients ask the same server first, so that they do not split the votes between them.
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let deadline = clock::now() + self.limit;
         if !request.former.is_empty() {
@@ -373,7 +374,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             self.share_records(&grant.key, &answering(&renewed));
             return Ok(Renewed::Extended);
         }
-        // The silent servers may still have it.
+        // The servers that did not answer may still have the lease.
         if extended < self.majority_of(&self.agreed(renewed)?) {
             return Ok(Renewed::Lost(common(others, 1)));
         }
@@ -487,8 +488,8 @@ impl<C: KvBackend> Records for Quorum<C> {
         let answers = self.each(|_, server| server.retire_rows(key, |_| true));
         let mut reached = answering(&answers);
         let retired = self.agreed(answers)?.concat();
-        // A run that reads the key meanwhile takes the cleared servers for ones that have lost their
-        // data, and copies the rows back to them. What it writes itself has new ids, and stays.
+        // A concurrent run assumes that the cleared servers have lost their data, and copies the rows
+        // back. So remove those copies too. The run's own rows have new owner ids, and stay.
         let rounds = if retired.is_empty() { 0 } else { RETIRE_ROUNDS };
         for _ in 0..rounds {
             clock::pause(COPY_TIME);

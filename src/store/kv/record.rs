@@ -69,9 +69,9 @@ struct WaiterRecord {
     host: String,
     pid: u32,
     user: String,
-    /// How long it had waited when it made the cell, in milliseconds.
+    /// How long the waiter had waited when it created the cell, in milliseconds.
     waited: u64,
-    /// How long it sleeps at most after renewing the cell. Versions before 0.2.2 do not say.
+    /// The waiter's longest sleep after renewing the cell. Versions before 0.2.2 do not write this.
     #[serde(skip_serializing_if = "Option::is_none")]
     sleeps: Option<u64>,
 }
@@ -193,8 +193,8 @@ impl Snapshot {
         ahead.map(|(_, cell)| cell).collect()
     }
 
-    /// Returns those ahead of a waiter that have to stir if the key is free after it has `slept`:
-    /// the first, who is woken, and the others whose own sleep is over by then.
+    /// Returns the waiters ahead of `waiter` that should be awake if the key is free after `slept`: the
+    /// first in the queue, which a release wakes, and any whose sleep has timed out by then.
     pub(super) fn expected_to_stir(&self, waiter: &Owner, slept: Duration) -> Vec<Cell> {
         let is_awake = |cell: &Cell| {
             let sleeps = WaiterRecord::of(cell).sleeps.map(Duration::from_millis);
@@ -284,9 +284,9 @@ impl Snapshot {
             .collect()
     }
 
-    /// Returns the changes that remove the `overtaken` waiters whose cells are still the same. A
-    /// live one has woken and renewed its cell since. A dead one would swallow each wake-up until
-    /// it is forgotten.
+    /// Returns the changes that remove dead waiters: the `overtaken` ones whose cells are unchanged. A
+    /// live waiter would have renewed its cell. A dead one would swallow each wake-up until its cell
+    /// expires.
     pub(super) fn without_dead(&self, overtaken: &[Cell]) -> Vec<CellChange> {
         let is_unchanged = |old: &&Cell| {
             let now = self.cell(&old.name);

@@ -1,4 +1,4 @@
-//! The cells in which a key remembers something, and how to copy them from server to server.
+//! The cells with a key's schedule and marks, and how to copy them from server to server.
 
 use super::contract::{CellChange, Mutation, Name, Snapshot};
 use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, schedule_slots};
@@ -24,8 +24,8 @@ impl RecordKind {
         }
     }
 
-    /// Returns a number that is higher for a later state, or `None` if a server has none. A server
-    /// that has lost its data may have begun anew, with a lower build or a schedule without runs.
+    /// Returns a number that is higher for a newer record, or `None` if the server has no record. A
+    /// server that has lost its data may have a lower `--order` number, or a schedule without runs.
     fn progress(self, snapshot: &Snapshot) -> Option<u64> {
         if let Self::Schedule = self {
             return Some(job_records(snapshot)?.last_ended().0);
@@ -58,7 +58,7 @@ impl RecordKind {
         )
     }
 
-    /// Returns whether a copy from `source` brings `target` news, and costs it none.
+    /// Returns whether `source` is newer than `target`, and overwriting `target` would lose nothing.
     fn supersedes(self, source: &Snapshot, target: &Snapshot) -> bool {
         if let Self::Schedule = self
             && let (Some(source), Some(target)) = (job_records(source), job_records(target))
@@ -71,7 +71,8 @@ impl RecordKind {
     /// Returns the changes that give a server the state of `source`, if that is later than its own.
     /// The cells keep their times, from which the last success is read.
     pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<CellChange> {
-        // Between equals, a missing success was removed on purpose, as by `force-release`.
+        // If both records are equally new, a missing success was removed on purpose, as by
+        // `force-release`.
         if !self.supersedes(source, target) {
             return Vec::new();
         }

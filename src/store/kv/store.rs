@@ -24,10 +24,10 @@ use crate::system::clock::{self, Tick};
 const KEYS: u32 = 500;
 /// How often a change is retried because other clients have changed the key.
 const ATTEMPTS: u32 = 20;
-/// How long a waiter sleeps if others are ahead of it. Those may have died, and their wake-up
-/// would be lost.
+/// How long a waiter sleeps if it is not first in the queue. It has to poll, because a release wakes only
+/// the first waiter, which may have died.
 const BEHIND_OTHERS: Duration = Duration::from_secs(2);
-/// How much longer it sleeps for each of them. That keeps the order, and limits the polls of a
+/// The extra sleep for each further waiter ahead. It keeps the queue's order, and limits the polls of a
 /// long queue.
 const PER_PLACE: Duration = Duration::from_millis(100);
 
@@ -39,8 +39,8 @@ pub(crate) struct KvStore<C> {
     last: Option<(Snapshot, Tick)>,
     /// The lease that this store has last granted or extended.
     pub(super) own: Option<Row>,
-    /// The cells of the waiters ahead when this client last went to sleep, as far as they should
-    /// have stirred before it does.
+    /// The cells of the waiters ahead that should have woken before this client did, as read before its
+    /// last sleep. A cell that stays unchanged belongs to a dead waiter.
     ahead: Vec<Cell>,
 }
 
@@ -69,8 +69,8 @@ impl<C: KvBackend> KvStore<C> {
         }
     }
 
-    /// Returns the key as it was last seen, or unused. Its clock has advanced, and is never
-    /// ahead of the server's.
+    /// Returns the cached snapshot of a key, or an empty one. The snapshot's time is advanced by its age,
+    /// but is never ahead of the server's clock.
     pub(super) fn remembered(&self, key: &Key) -> Snapshot {
         let (mut snapshot, at) = match &self.last {
             Some((snapshot, at)) if snapshot.key == *key => (snapshot.clone(), *at),
@@ -144,8 +144,8 @@ impl<C: KvBackend> KvStore<C> {
         Ok(self.own.as_ref().map(|row| row.grant.clone()))
     }
 
-    /// Takes a lease that other servers have extended, unless somebody else has the slot.
-    /// This continues the operation that found it missing.
+    /// Copies a lease that other servers have extended to this server, unless the slot is taken here.
+    /// This shares the time limit of the renewal that found the lease missing.
     pub(super) fn adopt(&mut self, row: &Row) -> Result<()> {
         let slot = row.grant.slot;
         let ((), snapshot) = self.decide(&row.grant.key, |snapshot| {
@@ -169,7 +169,7 @@ impl<C: KvBackend> KvStore<C> {
         Ok(())
     }
 
-    /// Takes over what other servers remember of a key, as far as it is later than its own.
+    /// Copies a key's records from other servers, where they are newer than this server's.
     pub(super) fn catch_up(&mut self, key: &Key, sources: &[(RecordKind, Snapshot)]) -> Result<()> {
         let changes = |snapshot: &Snapshot| {
             let copies = sources
@@ -260,15 +260,16 @@ impl<C: KvBackend> Locks for KvStore<C> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.own = None;
         self.begin();
-        // A guess would miss waiters, and the remains of earlier attempts.
+        // The cached snapshot may lack waiters, and rows left by earlier attempts.
         if request.yields || !request.former.is_empty() {
             let snapshot = self.read(&request.key)?;
             if request.yields && !snapshot.waiters().is_empty() {
                 return Ok(Acquired::Queued(snapshot.holders()));
             }
         }
-        // Those who were overtaken get until the release to stir, unless another process does that.
-        // With several slots, the first may rightly sleep on, because it wants another one.
+        // The release removes overtaken waiters that have not renewed their cells by then. But another
+        // process releases a lease of `dblock acquire`, so here the grant removes them. With several
+        // slots it must not: a live waiter may still be asleep because it wants another slot.
         let is_only_slot = request.terms.slots == 1 && request.slot == 0;
         let is_by_hand = request.kind == Kind::Acquire && is_only_slot;
         let overtaken = self.ahead.clone();
@@ -315,8 +316,8 @@ impl<C: KvBackend> Locks for KvStore<C> {
         }
         let (answer, snapshot) = self.decide(&grant.key, |snapshot| {
             let mut rows = snapshot.rows();
-            // The server has lost the lease, perhaps with the release of the one before, and
-            // has granted nothing since.
+            // Restore the lease if the server has lost it and has granted nothing since. The slot may
+            // show the previous lease again, if the server has lost that lease's release too.
             let is_earlier = |row: &Row| row.grant.token < grant.token;
             if let Some(own) = &own
                 && !snapshot.closed.is_zero()
@@ -335,7 +336,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let overtaken = match end {
-            // A lease that is given back at once has left the others no time to react.
+            // A lease that is given back at once has left the overtaken waiters no time to wake.
             End::Dropped => Vec::new(),
             End::Finished { .. } => std::mem::take(&mut self.ahead),
         };

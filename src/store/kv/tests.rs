@@ -265,8 +265,8 @@ fn a_renewal_of_unknown_outcome_can_be_repeated() {
     }
 }
 
-/// A server that comes back empty grants nothing until all that it has granted is over,
-/// and lets holders restore live leases.
+/// A server that restarts empty grants nothing until all its earlier leases have expired, and lets
+/// holders restore live leases.
 #[test]
 fn holder_restores_lease_that_the_server_lost() {
     let memory = FakeBackend::default();
@@ -516,7 +516,7 @@ fn a_majority_decides_whether_a_key_is_blocked() {
             let blocked = server.open().block(&key, None, &Claimant::default());
             blocked.expect("an answer");
         };
-        // The others have been unblocked without it.
+        // The lagging server has missed an `unblock`.
         block(&servers[lagging]);
         let grant = acquire(&mut store);
         store.release(&grant, DONE, None).expect("an answer");
