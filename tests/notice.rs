@@ -1,0 +1,11 @@
+//! Tells whoever runs a plain `cargo test` what that leaves out.
+
+#[expect(
+    clippy::print_stderr,
+    reason = "the message is all that this program is for"
+)]
+fn main() {
+    eprintln!(
+        "\nnote: 'cargo test' runs only the tests that need no servers. For the rest, run tests/run.\n"
+    );
+}
