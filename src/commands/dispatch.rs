@@ -12,7 +12,7 @@ use crate::cli::{self, Invocation, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
 use crate::exit::{Exit, Status};
 use crate::lock::{Key, Owner};
-use crate::output::{self, Console, JsonLog};
+use crate::output::{self, Console, ErrorMessage, JsonLog};
 
 /// Runs a command. An error becomes a message of one line. `matches` has the values of the
 /// options as they were typed.
@@ -77,6 +77,12 @@ fn printed(text: &str) -> Result<Exit, Error> {
 
 /// Prints an error, and returns its exit status.
 pub(super) fn failed(error: &Error) -> Exit {
-    Console::default().warn(&format_args!("{error:#}"));
+    let line = format!("{error:#}");
+    // Unlike all others, that error has its advice after a colon.
+    let message = match line.strip_prefix(config::NO_STORE) {
+        Some(advice) if advice.starts_with(':') => ErrorMessage::new(config::NO_STORE, advice),
+        _ => ErrorMessage::from_line(&line),
+    };
+    Console::default().error(&message);
     Exit::of(error)
 }

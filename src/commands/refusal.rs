@@ -11,7 +11,7 @@ use crate::health::Diagnosis;
 use crate::health::mismatch::dropped;
 use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, Key, State, Who, foremost};
-use crate::output::{self, Console, RunLine, Suggester, on_key};
+use crate::output::{self, Console, ErrorMessage, RunLine, Suggester, on_key};
 use crate::records::{Mark, MarkKind, RunDetails};
 use crate::schedule::{Due, Remarks, SkipReason};
 use crate::store::StoreError;
@@ -239,11 +239,11 @@ impl Refused {
                 | RefusalKind::Overtaken
                 | RefusalKind::OutOfTries {
                     notifies_cron: true,
-                } => console.notice(&line),
-                RefusalKind::Dropped
-                | RefusalKind::Interrupted
-                | RefusalKind::Error
-                | RefusalKind::ErrorAfterHook => console.warn(&line),
+                } => console.refusal(&ErrorMessage::new(reason, &self.advice)),
+                RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
+                RefusalKind::Error | RefusalKind::ErrorAfterHook => {
+                    console.error(&ErrorMessage::from_line(&line))
+                }
                 RefusalKind::Served
                 | RefusalKind::Excused
                 | RefusalKind::OutOfTries {

@@ -51,4 +51,4 @@ pub(crate) use lints::file_lints;
 pub(crate) use secret::protect;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;
-pub(crate) use sources::{Sources, nothing_configured, settings};
+pub(crate) use sources::{NO_STORE, Sources, nothing_configured, settings};

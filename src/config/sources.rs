@@ -28,6 +28,8 @@ pub(crate) fn settings() -> Result<Settings, ConfigError> {
     settings.ok_or_else(nothing_configured)
 }
 
+pub(crate) const NO_STORE: &str = "no store is configured";
+
 /// Returns the error for a command that needs a store.
 pub(crate) fn nothing_configured() -> ConfigError {
     if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
@@ -41,7 +43,7 @@ pub(crate) fn nothing_configured() -> ConfigError {
     let stores = store::offers();
     let names: Vec<_> = stores.iter().map(|store| store.names.join(", ")).collect();
     ConfigError::Config(format!(
-        "no store is configured: put url = \"mysql://USER@HOST/DATABASE\" in \
+        "{NO_STORE}: put url = \"mysql://USER@HOST/DATABASE\" in \
          /etc/dblock/config.toml (or set DBLOCK_URL or --url), or use --local to lock on this \
          host only; 'dblock help connection' has the URLs for {}",
         names.join(", ")

@@ -2,6 +2,7 @@
 //! for durations, times and holders that all commands share.
 
 mod console;
+mod error_message;
 mod job_notes;
 mod json_text;
 pub(crate) mod screen;
@@ -15,6 +16,7 @@ pub(crate) use console::{
     Console, JsonLog, ProgressLine, ask, can_ask, confirm, deliver, explain, is_interactive,
     list_item, log_as_json, paragraph, print,
 };
+pub(crate) use error_message::ErrorMessage;
 pub(crate) use json_text::{JsonArray, json, json_line};
 pub(crate) use screen::Screen;
 pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped, why_ended};

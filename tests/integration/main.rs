@@ -102,6 +102,7 @@ mod config {
     mod settings;
 }
 mod output {
+    mod errors;
     mod logs;
     mod text;
 }

@@ -8,7 +8,7 @@ use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
 use crate::job::supervisor::Supervisor;
 use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
-use crate::output::Console;
+use crate::output::{Console, ErrorMessage};
 use crate::records::Condition;
 use crate::schedule::{Due, JobEndCause};
 use crate::store::RunContext;
@@ -120,6 +120,14 @@ impl RunResult {
         match (outcome, role) {
             // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
             (Outcome::Ended(_), _) => console.advise(reason),
+            (Outcome::NotStarted(_), None) => {
+                let hint = "check the program's name, its permissions and PATH";
+                console.error(&ErrorMessage::from_line(reason).or_hint(hint.to_owned()));
+            }
+            (Outcome::Lost(..), None) => {
+                let hint = "its work may be half done; 'dblock status' shows who holds the key now";
+                console.error(&ErrorMessage::new(reason, "").or_hint(hint.to_owned()));
+            }
             (_, None) => console.warn(reason),
             (_, Some(MailRole::Reports)) => console.warn(&format_args!("{reason}; {REMARK}")),
             (_, Some(MailRole::StaysSilent)) => console.waiting(reason),

@@ -1,7 +1,7 @@
 //! Writes one message to standard error, as text or as JSON, without ever blocking for long.
 
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::os::fd::AsFd;
 use std::sync::OnceLock;
 
@@ -10,7 +10,9 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde::Serialize;
 
 use crate::lock::Key;
+use crate::output::error_message::ErrorMessage;
 use crate::output::json_text::json_line;
+use crate::output::screen::size;
 use crate::output::text::{now_in_rfc3339, plain};
 
 /// Longest line, in bytes including its end. If poll(2) reports a pipe as writable,
@@ -89,6 +91,20 @@ pub(super) fn write_line(level: &str, line: &dyn Display) {
         let line = format!("dblock: {message}");
         up_to(&line, LINE_MAX).to_owned() + "\n"
     });
+    write(&text);
+}
+
+pub(super) fn write_error(level: &str, message: &ErrorMessage<'_>) {
+    #[cfg(test)]
+    crate::system::simulated::answer!(|host| host.printed.push(message.to_string()));
+    if is_json() || !io::stderr().is_terminal() {
+        return write_line(level, message);
+    }
+    let lines = message.lines(size(&io::stderr()).0);
+    write(&(up_to(lines.trim_end(), LINE_MAX).to_owned() + "\n"));
+}
+
+fn write(text: &str) {
     // A closed or broken stderr must not change anything else.
     if is_stderr_ready() {
         io::stderr().write_all(text.as_bytes()).ok();

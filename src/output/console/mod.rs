@@ -2,7 +2,7 @@
 //!
 //! Standard output contains only the data that the user asked for. Messages go to
 //! standard error, one line each, written at once so that the lines of several
-//! processes do not mix.
+//! processes do not mix. Only an error in a terminal has several lines.
 
 mod lines;
 mod progress;
@@ -11,9 +11,10 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::sync::Mutex;
 
-use self::lines::write_line;
 pub(crate) use self::lines::{JsonLog, log_as_json};
+use self::lines::{write_error, write_line};
 pub(crate) use self::progress::ProgressLine;
+use super::error_message::ErrorMessage;
 use super::screen::{size, wrapped};
 use super::text::{exactly, plain};
 use crate::store::Connected;
@@ -39,6 +40,18 @@ impl Console {
     /// Prints a line at any verbosity: an error, a warning or an unexpected result.
     pub(crate) fn warn(self, line: &dyn Display) {
         write_line("warning", line);
+    }
+
+    /// Prints why a command has failed, at any verbosity.
+    pub(crate) fn error(self, message: &ErrorMessage<'_>) {
+        write_error("warning", message);
+    }
+
+    /// Prints why a key cannot be had, unless `--quiet` is given.
+    pub(crate) fn refusal(self, message: &ErrorMessage<'_>) {
+        if !self.quiet {
+            write_error("notice", message);
+        }
     }
 
     /// Returns whether nobody is looking, so that cron would mail whatever is printed.

@@ -79,7 +79,7 @@ impl PrimarySearch {
         for (host, error) in &self.failures {
             // The error of a login names the whole list of hosts.
             let all_hosts = dialer.server.to_string();
-            text += "; ";
+            text += ", and ";
             text += &error.to_string().replace(&all_hosts, &name(host));
         }
         if self.failures.values().any(StoreError::is_retryable) {

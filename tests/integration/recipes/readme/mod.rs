@@ -55,6 +55,8 @@ fn each_line_works_as_written() {
     let mut holder = call(&format!("set -e\n{}", commands.join("\n"))).start();
     holder.job();
     let (second_commands, refusal) = session(second_host);
+    // The README shows a terminal. In a pipe, the message is one line.
+    let refusal = refusal.replace("\nhint: ", "; ");
     let second = call(&format!(
         "exec 2>&1\n{}\n{}",
         commands[0],

@@ -1,0 +1,136 @@
+//! The two forms of an error: one line for logs and mail, and several for a person at a terminal. Pure.
+
+use std::fmt;
+
+use super::screen::width;
+use super::text::plain;
+
+/// What a command begins with if it ends a piece of advice, after a colon and without quotes.
+const COMMANDS: [&str; 5] = ["cd ", "dblock ", "GRANT ", "ALTER ", "CREATE "];
+
+/// What went wrong, and what to do about it.
+pub(crate) struct ErrorMessage<'a> {
+    problem: &'a str,
+    /// The rest of the line, beginning with its punctuation.
+    advice: &'a str,
+    /// Advice that only a terminal gets.
+    hint: Option<String>,
+}
+
+impl<'a> ErrorMessage<'a> {
+    pub(crate) fn new(problem: &'a str, advice: &'a str) -> Self {
+        let hint = None;
+        Self {
+            problem,
+            advice,
+            hint,
+        }
+    }
+
+    /// Splits a message at its first semicolon, where the errors of stores and settings begin their advice.
+    pub(crate) fn from_line(line: &'a str) -> Self {
+        let mut words = words(line).into_iter();
+        let end = words.find(|(_, word)| word.ends_with(';'));
+        let (problem, advice) =
+            line.split_at(end.map_or(line.len(), |(at, word)| at + word.len() - 1));
+        Self::new(problem, advice)
+    }
+
+    /// Gives a message that has no advice of its own a hint for the terminal.
+    pub(crate) fn or_hint(self, hint: String) -> Self {
+        let hint = self.advice.is_empty().then_some(hint);
+        Self { hint, ..self }
+    }
+
+    /// Returns the lines for a terminal. Only a command or a single word can be wider than `columns`.
+    pub(super) fn lines(&self, columns: usize) -> String {
+        let mut text = paragraph("dblock:", &plain(self.problem), columns);
+        let advice = plain(self.hint.as_deref().unwrap_or(self.advice));
+        let advice = advice.trim_start_matches([';', ':', '.', ' ']);
+        let colons = COMMANDS.map(|command| advice.find(&format!(": {command}")));
+        let colon = colons.into_iter().flatten().min();
+        let (advice, command) = advice.split_at(colon.map_or(advice.len(), |at| at + 1));
+        if !advice.is_empty() {
+            text += &paragraph("hint:", advice, columns);
+        }
+        if !command.is_empty() {
+            text += &format!(" {command}\n");
+        }
+        text
+    }
+}
+
+impl fmt::Display for ErrorMessage<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.problem, self.advice)
+    }
+}
+
+fn paragraph(label: &str, text: &str, columns: usize) -> String {
+    let mut lines = String::new();
+    let mut line = label.to_owned();
+    for (_, word) in words(text) {
+        if line != label && width(&line) + 1 + width(word) > columns {
+            lines += &std::mem::replace(&mut line, " ".to_owned());
+            lines.push('\n');
+        }
+        line = format!("{line} {word}");
+    }
+    lines + &line + "\n"
+}
+
+/// Returns the words with their offsets. What a person would copy counts as one word: a text in quotes,
+/// or a setting such as `url = "…"`.
+fn words(text: &str) -> Vec<(usize, &str)> {
+    let mut words = Vec::new();
+    let (mut start, mut open_quotes) = (0, 0_usize);
+    let mut end = 0;
+    for part in text.split(' ') {
+        end += part.len();
+        let bare = part
+            .trim_start_matches('(')
+            .trim_end_matches([',', ';', ':', '.', ')']);
+        let quotes = ['\'', '"'];
+        // A command in quotes may have a key in quotes.
+        open_quotes += bare.len() - bare.trim_start_matches(quotes).len();
+        open_quotes = open_quotes.saturating_sub(bare.len() - bare.trim_end_matches(quotes).len());
+        let goes_on = open_quotes > 0 || part == "=" || text[end..].starts_with(" = ");
+        if !goes_on || end == text.len() {
+            words.push((start, &text[start..end]));
+            start = end + 1;
+        }
+        end += 1;
+    }
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_gets_a_line_of_its_own_only_in_a_terminal() {
+        let line = "\"a; b\" isn't free; wait for it, or see 'dblock status 'a; b''";
+        let message = ErrorMessage::from_line(line).or_hint("unused".to_owned());
+        assert_eq!(message.to_string(), line);
+        assert_eq!(
+            message.lines(36),
+            "dblock: \"a; b\" isn't free\nhint: wait for it, or see\n  'dblock status 'a; b''\n"
+        );
+    }
+
+    #[test]
+    fn nothing_that_has_to_be_copied_is_broken() {
+        for command in [
+            "cd /srv && dblock run -- a; b",
+            "'dblock init'",
+            "url = \"x\"",
+        ] {
+            let line = format!("it has failed; do this: {command}");
+            for columns in 0..60 {
+                let lines = ErrorMessage::from_line(&line).lines(columns);
+                assert!(lines.contains(command), "{lines}");
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! How the most common errors look in a terminal.
+
+use crate::support::pty::{DASH, Terminal};
+use crate::support::store::TestStore;
+
+#[test]
+fn an_error_fits_the_terminal_and_has_its_advice_on_another_line() {
+    let store = TestStore::on_server();
+    let empty = TestStore::on_server();
+    empty.query("DROP TABLE dblock_lock");
+    store
+        .shell("dblock acquire --key busy --ttl 1h")
+        .run()
+        .code(0);
+    let mut terminal = Terminal::with(&store, DASH);
+    for command in [
+        "dblock run --key busy -- true",
+        "env -u DBLOCK_URL dblock run --key k -- true",
+        "dblock run --url mysql://jobs@127.0.0.1:1/ops --key k -- true",
+        "env DBLOCK_PASSWORD=old dblock status",
+        &format!("dblock run --url '{}' --key k -- true", empty.url()),
+        "dblock run --key k -- missing",
+        "dblock run --key k --ttl 9s --pass-credentials -- \
+         sh -c 'dblock force-release k --now --yes >/dev/null 2>&1; sleep 60'",
+    ] {
+        let screen = terminal.command(command);
+        let (_, message) = screen.rsplit_once("dblock: ").expect(&screen);
+        let message = format!("dblock: {message}");
+        assert!(message.contains("\nhint: "), "{screen}");
+        assert!(message.lines().all(|line| line.len() <= 80), "{screen}");
+        store.shell(command).run().one_line(&[]);
+    }
+}
