@@ -13,7 +13,7 @@ pub(crate) struct CrontabArgs {
     /// Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs
     #[arg(long, conflicts_with = "check")]
     pub install: bool,
-    /// With --install, take the proposals without asking
+    /// With --install, put each job where proposed, without asking; adds no alerts and no other extras
     #[arg(short, long, requires = "install", conflicts_with = "check")]
     pub yes: bool,
     /// Print the mistakes, and exit with 1 if there are any; also warn about doubtful lines

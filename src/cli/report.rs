@@ -80,7 +80,7 @@ pub struct HistoryArgs {
     /// Show only leases that ended since WHEN: 7d, monday, 02:00, 2026-12-24
     #[arg(long, value_name = "WHEN")]
     pub since: Option<Since>,
-    /// Show only leases held by this host, spelled as in the HOLDER column
+    /// Show only leases held by this host, with or without its domain
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
     /// Show only leases that ended in failure

@@ -12,7 +12,7 @@ use super::values::takes_text;
 /// The first word of a job, if no `--` precedes it. It may well be the right program.
 #[derive(Clone, Debug)]
 pub(crate) enum StrayWord {
-    /// It has further words behind it. Only a few names, and a program that does not exist, raise doubts.
+    /// It has further words behind it. Only a word for yes or no raises doubts.
     AfterSwitch { switch: String, word: String },
     /// It follows a text of one word, and a `--` comes later.
     AfterText { option: String },
@@ -91,8 +91,7 @@ impl StrayWord {
     /// Returns what to add to "command not found".
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
         match self {
-            // A path was surely meant as a program.
-            Self::AfterSwitch { switch, word } => (!word.contains('/')).then(|| {
+            Self::AfterSwitch { switch, word } => is_yes_or_no(word).then(|| {
                 format!(
                     "{switch} takes no value: remove that word if it means yes, and both if it \
                      means no"
@@ -103,6 +102,11 @@ impl StrayWord {
             )),
         }
     }
+}
+
+fn is_yes_or_no(word: &str) -> bool {
+    let mut values = "true false yes no y n on off 1 0".split(' ');
+    values.any(|value| value.eq_ignore_ascii_case(word))
 }
 
 /// Returns the last option in a word such as `--quiet` or `-qn`, if the word has only switches.

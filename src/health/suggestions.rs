@@ -2,7 +2,7 @@
 
 use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::Facts;
-use super::kind::DiagnosisKind;
+use super::kind::{DiagnosisKind, Symptom};
 use super::recorded_command;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
@@ -50,11 +50,11 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
     Remedy { command, effect }
 }
 
-/// Goes with each command that repeats a scheduled job. Without the variables of its crontab, a job may do
+/// The warning beside each suggested rerun of a scheduled job. Without the variables of its crontab, a job may do
 /// something else, succeed, and so end its incident.
 const SET_VARIABLES: &str = "first export any variables that the job needs";
 
-/// Returns what to do before a command that runs a job which the store knows no start of.
+/// Returns what to do before running a job with no recorded start.
 fn precautions(facts: Facts<'_>) -> String {
     // A restore, or an edit of the times, can hide the one start that the user allows.
     if facts.past.details.has_at_most_once() {
@@ -166,8 +166,10 @@ impl<'a> Rerun<'a> {
             diagnosis = diagnosis.and(FollowUp::new(
                 "or",
                 "if it need not run again",
-                resolve(facts),
+                NextStep::Command(resolve(facts)),
             ));
+        } else if kind.policy().symptom == Symptom::FailedRun {
+            diagnosis = diagnosis.followed_by("if done", resolve(facts));
         }
         if effect.is_empty() {
             diagnosis
@@ -177,8 +179,8 @@ impl<'a> Rerun<'a> {
     }
 }
 
-fn resolve(facts: Facts<'_>) -> NextStep {
-    NextStep::Command(facts.suggester.on_key("resolve", facts.key) + " --reason TEXT")
+fn resolve(facts: Facts<'_>) -> String {
+    facts.suggester.on_key("resolve", facts.key) + " --reason TEXT"
 }
 
 /// Adds what a person can do once they know how far a job with `--at-most-once` had got.
@@ -192,7 +194,7 @@ fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun: Option<String>) -
         .and(FollowUp::new(
             "if done",
             "once the work is done",
-            resolve(facts),
+            NextStep::Command(resolve(facts)),
         ))
         .and(rerun.with_effect(SET_VARIABLES))
 }

@@ -87,17 +87,13 @@ fn troubled_jobs(jobs: &Overview, screen: Option<Screen>) -> String {
     text
 }
 
-/// Returns the paragraph about a problem, after a blank line. `host` may be empty.
+/// Returns the paragraph about a problem, after a blank line. The table has what was seen. `host` may be empty.
 fn advice_for(finding: &Finding, host: &str, screen: Option<Screen>) -> String {
     let result = finding.severity.as_str();
     let at = if host.is_empty() { "" } else { " at " };
     let mut text = format!("\n{result}: {}{at}{host}\n", finding.check);
-    for line in [
-        format!("  seen: {}", plain(&finding.seen)),
-        format!("  why:  {}", finding.why),
-    ] {
-        text += &(wrapped(&line, max_width(screen), 8).join("\n") + "\n");
-    }
+    let why = format!("  why:  {}", finding.why);
+    text += &(wrapped(&why, max_width(screen), 8).join("\n") + "\n");
     // The remedy is not wrapped, because it may be a command to copy.
     let remedy = Vec::from_iter(finding.remedy.lines().map(plain)).join("\n        ");
     text + &format!("  do:   {remedy}\n")

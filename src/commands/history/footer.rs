@@ -5,6 +5,7 @@ use std::collections::HashSet;
 
 use anyhow::Error;
 
+use super::reader::is_of_host;
 use crate::cli::HistoryArgs;
 use crate::commands::destination::screen;
 use crate::commands::listing::{self, FormerKeys, RowFilter};
@@ -77,10 +78,7 @@ pub(super) fn is_shown(row: &Holder, query: &Query) -> bool {
     if has_ended && query.keys.is_empty() {
         return false;
     }
-    query
-        .host
-        .as_ref()
-        .is_none_or(|host| *host == row.claimant.host)
+    is_of_host(&row.claimant, query)
 }
 
 /// Explains why nothing may have run lately. Returns lines for the first few keys.
@@ -118,11 +116,11 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> 
     let mut filter = RowFilter::of_keys(query.keys.clone());
     filter.former_keys = FormerKeys::None;
     let mut overview = listing::read_overview(session, &filter)?;
-    if let Some(host) = &query.host {
+    if query.host.is_some() {
         let rows = overview
             .rows
             .iter()
-            .filter(|row| row.claimant.host == *host);
+            .filter(|row| is_of_host(&row.claimant, query));
         let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
         overview.diagnoses.retain(|key, _| own.contains(key));
     }

@@ -6,7 +6,8 @@
 use anyhow::Error;
 
 use crate::commands::session::Session;
-use crate::lock::{Entry, Query, Token};
+use crate::lock::{Claimant, Entry, Query, Token};
+use crate::schedule::is_name_of;
 use crate::store::{HistoryPage, Span, Store, StoreError};
 use crate::system::moment::HostTime;
 
@@ -39,6 +40,8 @@ impl Scope {
     /// Returns the query for the store, which has the commands under keys of their own.
     fn stored_query(self, query: &Query) -> Query {
         let mut stored = query.clone();
+        // A store compares names exactly, but a person may leave out the domain.
+        stored.host = None;
         if self == Self::LeasesAndCommands {
             let of_commands = query.keys.iter().map(Entry::key_of_commands);
             stored.keys.extend(of_commands);
@@ -47,12 +50,19 @@ impl Scope {
     }
 
     /// Turns the store's entries into those to list.
-    fn apply(self, entries: &mut Vec<Entry>) {
+    fn apply(self, query: &Query, entries: &mut Vec<Entry>) {
+        entries.retain(|entry| is_of_host(&entry.claimant, query));
         match self {
             Self::Leases => entries.retain(|entry| !entry.is_stored_command()),
             Self::LeasesAndCommands => entries.iter_mut().for_each(Entry::move_to_own_key),
         }
     }
+}
+
+/// Returns whether `--host` selects a holder, by the same names as in `status`.
+pub(super) fn is_of_host(who: &Claimant, query: &Query) -> bool {
+    let name = query.host.as_deref();
+    name.is_none_or(|name| is_name_of(name, &who.host))
 }
 
 /// Reads the entries of a query that yields few.
@@ -62,7 +72,7 @@ pub(super) fn read(
     scope: Scope,
 ) -> Result<Vec<Entry>, StoreError> {
     let mut entries = store.history(&scope.stored_query(query))?;
-    scope.apply(&mut entries);
+    scope.apply(query, &mut entries);
     Ok(entries)
 }
 
@@ -76,12 +86,12 @@ fn read_page(
     let mut stored = scope.stored_query(query);
     let mut page = session.ask(|store| store.history_page(&stored, span))?;
     let was_full = page.entries.len() >= limit;
-    scope.apply(&mut page.entries);
+    scope.apply(query, &mut page.entries);
     if was_full && page.entries.len() < limit {
-        // Commands that are not listed have used up a part of the limit.
+        // Entries that are not listed have used up a part of the limit.
         stored.limit = u32::MAX;
         page = session.ask(|store| store.history_page(&stored, span))?;
-        scope.apply(&mut page.entries);
+        scope.apply(query, &mut page.entries);
         let excess = page.entries.len().saturating_sub(limit);
         page.entries.drain(..excess);
     }

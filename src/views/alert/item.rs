@@ -146,7 +146,11 @@ impl AlertItem {
             }
             (None, None) => "It no longer needs attention".to_owned(),
         };
-        let summary = format!("{key}: RECOVERED from {trouble}. {how}");
+        let cause = match trouble {
+            Notification::RESTARTED => "the interruption",
+            diagnosis => diagnosis,
+        };
+        let summary = format!("{key}: RECOVERED from {cause}. {how}");
         Self {
             key: Some(key.clone()),
             diagnosis: Some(trouble.to_owned()),

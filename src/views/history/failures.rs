@@ -16,7 +16,7 @@ pub(super) struct Failures<'a> {
     /// Such as `failed 4 times since Mon 04:04 (exit 3)`.
     pub sentence: String,
     /// Whether a later run has succeeded, or a person has dealt with the failures.
-    recovered: bool,
+    pub recovered: bool,
 }
 
 impl<'a> Failures<'a> {

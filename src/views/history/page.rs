@@ -201,7 +201,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                             title={ "due at " (dated(*at)) ", but missed" } {}
                     }
                     @for bar in &lane.bars {
-                        a class={ "bar " (bar.glyph.style().class) } tabindex="-1"
+                        a.bar.(bar.glyph.style().class).over[bar.is_resolved] tabindex="-1"
                             href={ "#t" (bar.grant.token) } style=(place(bar.from, bar.to))
                             title=(tooltip(bar)) {}
                     }
@@ -217,6 +217,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
             @for glyph in Glyph::BARS {
                 li { i { b class={ "bar " (glyph.style().class) } {} } (glyph.style().name) }
             }
+            li { i { b class="bar failed over" {} } "failed, and resolved" }
             @for glyph in [Glyph::Missed, Glyph::Skipped] {
                 li { i { b class=(glyph.style().class) {} } (glyph.style().name) }
             }
@@ -357,8 +358,8 @@ fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>
         h2 { "What went wrong" }
         @if all.is_empty() && losses.is_empty() { p { "No failure is recorded." } }
         ul class="notes" {
-            @for Failures { last, sentence, .. } in all.iter().take(LIST_MAX) {
-                li class=(Glyph::of(last).style().class) {
+            @for Failures { last, sentence, recovered } in all.iter().take(LIST_MAX) {
+                li.(Glyph::of(last).style().class).over[*recovered] {
                     strong { (plain(last.grant.key.as_str())) } ": "
                     a href={ "#t" (last.grant.token) } { (sentence) }
                     @if let Some(reason) = reason(last) { p class="faint" { (cut(&reason)) } }
@@ -455,7 +456,7 @@ fn lease(bar: &Bar<'_>) -> Markup {
     html! {
         tr id={ "t" (bar.grant.token) } {
             th scope="row" { (plain(bar.grant.key.as_str())) }
-            td class={ "outcome " (bar.glyph.style().class) } { (how) }
+            td.outcome.(bar.glyph.style().class).over[bar.is_resolved] { (how) }
             td class="moment" { (moment(bar.from)) }
             td class="moment" { @if bar.entry().is_some() { (moment(bar.to)) } }
             td class="number" { (bar.grant.slot) }

@@ -90,6 +90,8 @@ pub(super) struct Bar<'a> {
     pub from: i64,
     pub to: i64,
     pub glyph: Glyph,
+    /// Whether this is a failure that a person has since dealt with.
+    pub is_resolved: bool,
     pub grant: &'a Grant,
     pub kind: Kind,
     pub claimant: &'a Claimant,
@@ -108,6 +110,7 @@ impl<'a> Bar<'a> {
             from: entry.acquired_at.unwrap_or(to).min(to),
             to,
             glyph: Glyph::of(entry),
+            is_resolved: false,
             grant: &entry.grant,
             kind: entry.kind,
             claimant: &entry.claimant,
@@ -135,6 +138,7 @@ impl<'a> Bar<'a> {
             from,
             to: to.max(from),
             glyph,
+            is_resolved: false,
             grant: &row.grant,
             kind: row.kind,
             claimant: &row.claimant,
@@ -221,7 +225,11 @@ impl<'a> HistoryChart<'a> {
             .filter(|bar| bar.glyph != Glyph::Broken || Some(bar.to) >= since);
         let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
         let leases = entries.iter().filter(|entry| !entry.is_by_operator());
-        for bar in leases.filter_map(Bar::of_entry).chain(current) {
+        let resolutions = entries.iter().filter(|it| it.why_resolved().is_some());
+        let resolved_at = BTreeMap::from_iter(resolutions.map(|it| (&it.grant.key, it.ended_at)));
+        for mut bar in leases.filter_map(Bar::of_entry).chain(current) {
+            let resolution = resolved_at.get(&bar.grant.key).copied().flatten();
+            bar.is_resolved = bar.glyph >= Glyph::Failed && resolution >= Some(bar.to);
             let key = bar.grant.key.as_str();
             let host = &bar.claimant.host;
             match (grouping, bar.glyph) {

@@ -177,7 +177,8 @@ fn a_second_start_under_tries_is_reported_once(fleet: &Fleet) {
                 "{printed:?}"
             );
             assert!(
-                printed[1].starts_with("recovered info RECOVERED from RESTARTED. It succeeded"),
+                printed[1]
+                    .starts_with("recovered info RECOVERED from the interruption. It succeeded"),
                 "{printed:?}"
             );
         } else {

@@ -709,3 +709,39 @@ fn failed_lists_every_lease_that_has_expired_without_a_record() {
         wait::check(is_whole, list.text().to_owned())
     });
 }
+
+#[test]
+fn a_host_can_be_named_without_its_domain_and_in_any_case() {
+    let store = TestStore::embedded();
+    for key in ["a", "b", "c"] {
+        store.run(key).job("true").run().code(0);
+    }
+    store.query("UPDATE dblock_history SET host = 'web-1.example.com' WHERE lock_key = 'a'");
+    for (name, count) in [("WEB-1", 1), ("web-1.example.org", 0), ("web", 0)] {
+        let line = format!("dblock history --json --limit 1 --host {name}");
+        let found = store.shell(&line).run().code(0).json();
+        assert_eq!(found.as_array().map(Vec::len), Some(count), "{name}");
+    }
+}
+
+#[test]
+fn the_page_draws_a_resolved_failure_unlike_an_open_one() {
+    let store = TestStore::embedded();
+    let is_drawn_as_over = || {
+        let page = store
+            .shell("dblock history --html /dev/stdout")
+            .run()
+            .code(0);
+        ["<a class=\"bar failed over\"", "<li class=\"failed over\""]
+            .map(|it| page.text().contains(it))
+    };
+    store
+        .run("k")
+        .args(["--every", "1d"])
+        .job("exit 3")
+        .run()
+        .code(3);
+    assert_eq!(is_drawn_as_over(), [false; 2]);
+    store.shell("dblock resolve k --reason done").run().code(0);
+    assert_eq!(is_drawn_as_over(), [true; 2]);
+}

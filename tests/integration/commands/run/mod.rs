@@ -725,7 +725,7 @@ fn a_value_behind_a_switch_is_pointed_out() {
     for words in ["-q true", "-q -- true foo", "-q yes --version"] {
         run(words).code(0).quiet();
     }
-    for words in ["-q on", "-q -- on foo", "-q ./on foo"] {
+    for words in ["-q on", "-q -- on foo", "-q ./on foo", "-q missing foo"] {
         let missing = run(words).code(127);
         assert!(
             !missing.stderr_text().contains("takes no value"),
