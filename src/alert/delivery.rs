@@ -133,6 +133,7 @@ impl Round {
         for update in batch {
             let (key, to) = (&update.key, &self.recipient);
             self.memory.incidents.note_sent(update);
+            self.memory.note_unserved(key, &update.entry);
             if update.has_suspicion() {
                 io.amend(key, &|rows, now| {
                     records::mark_suspicion_notified(rows, to, now)

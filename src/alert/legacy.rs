@@ -26,9 +26,19 @@ pub(super) fn shared_kind(kind: DiagnosisKind, facts: Facts<'_>) -> DiagnosisKin
     }
 }
 
-/// Once STUCK was sent about a slow run, version 0.2.1 would take back any other diagnosis.
+/// Once STUCK was sent about a slow run, version 0.2.1 would take back any other diagnosis. It also
+/// insists on NOT TRIED for new times of an overdue job, which it counts from the last success.
 pub(super) fn would_contradict_change(sent: Sent, facts: Facts<'_>) -> bool {
-    sent.kind() == Some(DiagnosisKind::Stuck) && is_called_stuck(facts)
+    match (sent.kind(), facts.schedule) {
+        (Some(DiagnosisKind::Stuck), _) => is_called_stuck(facts),
+        (Some(DiagnosisKind::NotTried), Some(state)) => {
+            let (edit, failed_at) = (state.job.records.overdue_edit(), state.job.failed_at());
+            edit.zip(failed_at)
+                .is_some_and(|(edit, failed_at)| failed_at <= edit.at)
+                && !facts.is_held()
+        }
+        _ => false,
+    }
 }
 
 /// Before 0.2.3, a lease loss that is recorded late counts as the latest run. Such a host would answer

@@ -37,6 +37,9 @@ pub(crate) struct HostMemory {
     /// Version 0.2.3 has none.
     #[serde(skip_serializing_if = "Lineage::is_empty")]
     lineage: Lineage,
+    /// A copy of each key's [`LedgerEntry::last_unserved`], which earlier versions drop from the ledger.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    unserved: BTreeMap<String, StoreTime>,
 }
 
 /// What may inhibit the alarm about one key.
@@ -76,6 +79,14 @@ impl HostMemory {
             self.outage = Some(outage.joined_to(self.outage.take()));
         }
         self.lineage.follow(overview);
+        for (key, entry) in known {
+            self.note_unserved(key, entry);
+        }
+        self.unserved.retain(|key, _| {
+            overview
+                .schedule_of(&Key::from_store(key.clone()))
+                .is_some()
+        });
         let known_restore = self.last_restore();
         // A job without a schedule has been retired, and is forgotten.
         let mut before = std::mem::take(&mut self.successes);
@@ -87,6 +98,16 @@ impl HostMemory {
         }
         self.incidents
             .follow(overview, known, self.last_restore() > known_restore);
+    }
+
+    pub(super) fn note_unserved(&mut self, key: &Key, entry: &LedgerEntry) {
+        if let Some(due) = entry.last_unserved().max(self.last_unserved(key)) {
+            self.unserved.insert(key.to_string(), due);
+        }
+    }
+
+    pub(super) fn last_unserved(&self, key: &Key) -> Option<StoreTime> {
+        self.unserved.get(key.as_str()).copied()
     }
 
     /// Returns when the store was last found to have lost a success that still matters.

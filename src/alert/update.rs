@@ -36,7 +36,8 @@ pub(super) fn updates_for(
     for key in keys.into_iter().filter(|key| is_job(key)) {
         let facts = overview.facts(key);
         let before = known.get(key).cloned().unwrap_or_default();
-        let before = memory.incidents.recall(facts, before);
+        let mut before = memory.incidents.recall(facts, before);
+        before.set_last_unserved(before.last_unserved().max(memory.last_unserved(key)));
         let mut update =
             follow_incident(overview, key, &before, memory.causes(facts, &before), now);
         unserved::add_to(&mut update, facts);

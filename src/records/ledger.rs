@@ -30,7 +30,7 @@ pub(crate) struct LedgerEntry {
     at: StoreTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     missed: Option<(StoreTime, u64)>,
-    /// Version 0.2.4 drops it from each page that it writes, after which the warning comes once more.
+    /// Version 0.2.4 drops it from each page that it writes, so each host also keeps a copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     unserved: Option<StoreTime>,
     #[serde(rename = "story", skip_serializing_if = "is_default")]

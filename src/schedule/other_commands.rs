@@ -9,10 +9,10 @@ use crate::records::journal::Missed;
 use crate::system::moment::StoreTime;
 
 impl ScheduledJob {
-    /// Returns whether a command is known to differ from the one that the scheduler starts.
+    /// Returns whether a command differs from that of the last scheduled run, or there has been no such run.
     pub(crate) fn is_other_command(&self, who: &Claimant) -> bool {
         let last_run = self.records.last_run();
-        last_run.is_some_and(|run| !run.job.is_command_of(who))
+        last_run.is_none_or(|run| !run.job.is_command_of(who))
     }
 
     /// Returns whether an entry of the history is a success of the job itself, or a resolution.
@@ -33,11 +33,11 @@ impl ScheduleState {
             return None;
         }
         let own_success = match records.last_scheduled_success() {
-            Some(due) => due + records.last_duration().unwrap_or_default(),
-            None => records.last_run()?.due.just_before(),
+            Some(due) => Some(due + records.last_duration().unwrap_or_default()),
+            None => records.last_run().map(|run| run.due.just_before()),
         };
         let moments = [
-            Some(own_success.taken_as_store_time()),
+            own_success.map(|at| at.taken_as_store_time()),
             self.overrun().map(|overrun| overrun.ended),
             self.missed().map(|gap| gap.last),
             records.declared_since(),

@@ -1,6 +1,6 @@
 //! Lost runs that a mismatch, a long run or another command could hide.
 
-use crate::support::fleet::{Fleet, NIGHTLY, on_fleets_with_one_clock};
+use crate::support::fleet::{Change, Fleet, NIGHTLY, on_fleets_with_one_clock};
 
 on_fleets_with_one_clock!(another_command_hides_no_lost_night);
 
@@ -93,4 +93,27 @@ fn a_job_that_outgrows_its_hour_warns_once_a_week() {
     assert_eq!(warnings_after("01-04 03:00", "01-04 04:35"), 1);
     assert_eq!(warnings_after("01-04 05:00", "01-04 06:35"), 0);
     assert_eq!(warnings_after("01-11 03:00", "01-11 04:35"), 1);
+}
+
+#[test]
+fn another_command_does_not_hide_that_a_declared_job_never_starts() {
+    let fleet = Fleet::embedded();
+    let declare =
+        format!("crontab --declare <<END\n0 2 * * * dblock run {NIGHTLY} --key $K -- false\nEND");
+    fleet.at("01-04 12:00").dblock(&declare).code(0);
+    fleet
+        .at("01-05 06:30")
+        .dblock("run --key $K -- true")
+        .code(0);
+    let messages = || Change::all_in(fleet.alert_on("web-1"));
+    assert!(
+        messages()[0][0]
+            .summary
+            .contains("the job itself had no success")
+    );
+    // An earlier version removes the warning from the ledger.
+    fleet
+        .store
+        .query("DELETE FROM dblock_lock WHERE lock_key LIKE 'dblock-alert-%'");
+    assert!(messages().is_empty());
 }
