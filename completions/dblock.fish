@@ -265,7 +265,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -s v -l verbose -d
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l since -d 'Show only leases that ended since WHEN: 7d, monday, 02:00, 2026-12-24' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l host -d 'Show only leases held by this host, spelled as in the HOLDER column' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l host -d 'Show only leases held by this host, with or without its domain' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l timeline -d 'Draw a timeline with a lane for each key or host' -r -f -a "key\t'A lane for each key'
 host\t'A lane for each host'"
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l html -d 'Write an HTML page to FILE, with the timeline, durations and failures' -r -F
@@ -558,7 +558,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeou
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l install -d 'Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s y -l yes -d 'With --install, take the proposals without asking'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s y -l yes -d 'With --install, put each job where proposed, without asking; adds no alerts and no other extras'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print the mistakes, and exit with 1 if there are any; also warn about doubtful lines'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l strict -d 'With --check, treat warnings as mistakes'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l undo -d 'Remove dblock from the converted lines'
