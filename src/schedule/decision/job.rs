@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::calendar::Calendar;
 use super::due::{Due, Every};
 use super::last_success::Schedule;
+use super::preference::is_name_of;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::{JobRecords, ScheduleRow};
@@ -95,6 +96,13 @@ impl ScheduledJob {
     /// Returns the end of the last run, if it failed.
     pub(crate) fn failed_at(&self) -> Option<StoreTime> {
         self.records.last_failure().map(|failure| failure.at)
+    }
+
+    /// Returns the host on which the job has failed last, if it is the first that its line prefers.
+    pub(crate) fn preferred_host_that_failed(&self) -> Option<&str> {
+        let host = self.records.last_failure()?.host?;
+        let is_preferred = is_name_of(self.records.preferred_host()?, host);
+        (is_preferred && !self.has_recorded_interruption()).then_some(host)
     }
 
     /// Returns the due time of the last success before that of a start.

@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use super::job::ScheduledJob;
-
 /// How much earlier a host asks than the next one.
 const HEAD_START: Duration = Duration::from_secs(10);
 
@@ -46,15 +44,6 @@ impl Preference {
     /// Returns this host's delay, scaled so that even the last host waits at most `slack`.
     pub(super) fn delay_within(&self, slack: Duration) -> Duration {
         HEAD_START.min(slack / self.last_step) * self.steps
-    }
-}
-
-impl ScheduledJob {
-    /// Returns the host on which the job has failed last, if it is the first that its line prefers.
-    pub(crate) fn preferred_host_that_failed(&self) -> Option<&str> {
-        let host = self.records.last_failure()?.host?;
-        let is_preferred = is_name_of(self.records.preferred_host()?, host);
-        (is_preferred && !self.has_recorded_interruption()).then_some(host)
     }
 }
 

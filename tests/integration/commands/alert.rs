@@ -160,7 +160,8 @@ fn ledger_holds_more_keys_than_one_row(fleet: &Fleet) {
 #[test]
 fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
     let fleet = Fleet::embedded();
-    let fail = "sh -c 'for n in $(seq 45); do dblock run --every 1h --key $K-$n false; done'";
+    // With --success-exit, no command is suggested, so twenty changes stay below the limit of bytes.
+    let fail = "sh -c 'for n in $(seq 45); do dblock run --success-exit 9 --every 1h --key $K-$n false; done'";
     fleet.shell(fail).run();
     let (alerted, limit) = (fleet.store.file("alerted"), fleet.store.file("limit"));
     // Like a rate limit, it takes one message at each start.
