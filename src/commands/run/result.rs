@@ -120,12 +120,14 @@ impl RunResult {
         match (outcome, role) {
             // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
             (Outcome::Ended(_), _) => console.advise(reason),
-            (Outcome::NotStarted(_), None) => {
-                let hint = "check the program's name, its permissions and PATH";
+            // The other faults of a start name their cause.
+            (Outcome::NotStarted(_), None) if reason.starts_with("command not found") => {
+                let hint = "check its name, or give its full path";
                 console.error(&ErrorMessage::from_line(reason).or_hint(hint.to_owned()));
             }
+            (Outcome::NotStarted(_), None) => console.error(&ErrorMessage::from_line(reason)),
             (Outcome::Lost(..), None) => {
-                let hint = "its work may be half done; 'dblock status' shows who holds the key now";
+                let hint = "check what the job had done before you run it again";
                 console.error(&ErrorMessage::new(reason, "").or_hint(hint.to_owned()));
             }
             (_, None) => console.warn(reason),
