@@ -216,7 +216,8 @@ fn the_decision_of_a_schedule_knows_nothing_of_the_advice() {
 fn the_alert_layer_and_its_words_are_pure() {
     const DATA: [&str; 6] = ["lock", "records", "schedule", "health", "alert", "views"];
     // Some other phrases of `output/` read the clock.
-    const PHRASES: &str = "at_host end_of missed_times moment_in_zone note plain rough sentences shown_command some_of";
+    const PHRASES: &str = "at_host end_of missed_times moment_in_zone note plain rfc3339 rough sentences \
+        shown_command some_of";
     const TYPES: [&str; 4] = ["clock::Tick", "StoreError", "ConfigError", "output::Screen"];
     const STD: [&str; 4] = ["cmp", "collections", "mem", "time::Duration"];
     let is_within = |path: &str, root: &str, parts: &[&str]| {
