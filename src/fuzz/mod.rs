@@ -13,13 +13,17 @@ use std::thread;
 use std::time::Duration;
 
 use fastrand::Rng;
+use nix::time::{ClockId, clock_gettime};
 
 use crate::system::clock;
 
 /// How many bytes one input may allocate at a time.
 const MEMORY: isize = 16 << 20;
-/// How long one input may take, also on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// How much processor time one input may take.
+const CPU_TIME: Duration = Duration::from_secs(10);
+/// How long to wait for an input that never ends. tests/run gives the unit tests the lowest
+/// priority, so on a busy machine they may get less than a hundredth of a processor.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 const WORDS: &str = "\0|\n|\r\n| |\t|\"|'|\\|-|.|ä|٣|€|🔒|\u{a0}|\u{feff}";
 const BYTES: &[u8] = b"\0\x01\x02\x14\x7f\x80\x81\x82\xfb\xfc\xfd\xfe\xff";
@@ -52,9 +56,10 @@ pub(crate) fn bytes(
             loop {
                 let input = input(first + done.load(Relaxed));
                 USED.set(Some((0, 0)));
-                accepted += u64::from(target(&input));
+                let time = cpu_time(|| accepted += u64::from(target(&input)));
                 let (_, peak) = USED.take().unwrap_or_default();
                 assert!(peak <= MEMORY, "{peak} bytes were allocated");
+                assert!(time <= CPU_TIME, "{time:?} of processor time were used");
                 let done = done.fetch_add(1, Relaxed) + 1;
                 if end.map_or(done >= count, |end| clock::now() >= end) {
                     // Its files must be gone before the test ends.
@@ -130,6 +135,14 @@ fn mutation(dice: &mut Rng, samples: &[Vec<u8>], words: &str) -> Vec<u8> {
         input.splice(at..input.len().min(at + removed), inserted);
     }
     input
+}
+
+/// Returns the time for which this thread has run, which other processes do not lengthen.
+fn cpu_time(work: impl FnOnce()) -> Duration {
+    let now = || Duration::from(clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).expect("a clock"));
+    let start = now();
+    work();
+    now() - start
 }
 
 #[expect(clippy::disallowed_methods, reason = "a setting of the test")]

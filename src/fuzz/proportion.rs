@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use nix::time::{ClockId, clock_gettime};
+use super::cpu_time;
 
 /// The short commands have about this many bytes, and the long ones [`GROWTH`] times as many.
 const SHORT: usize = 2000;
@@ -89,12 +89,4 @@ fn command(shape: &str, length: usize) -> String {
         }
     }
     command
-}
-
-/// Returns the time for which this thread has run, which other processes do not lengthen.
-fn cpu_time(work: impl FnOnce()) -> Duration {
-    let now = || Duration::from(clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).expect("a clock"));
-    let start = now();
-    work();
-    now() - start
 }
