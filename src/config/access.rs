@@ -27,7 +27,7 @@ fn readers(path: &Path) -> Option<String> {
     } else {
         (format!("enter {}", obstacle.display()), 0o1)
     };
-    // Something else forbids it, such as a security module.
+    // The file mode is not the cause: something else denies access, such as a security module.
     if metadata.mode() & bit != 0 || metadata.uid() == geteuid().as_raw() {
         return None;
     }

@@ -91,8 +91,8 @@ pub(crate) fn machine() -> String {
     ids.concat()
 }
 
-/// Returns the working directory, if it still exists and its name is text. The name is the one by
-/// which the shell has entered it, so a link to the current release stays a link.
+/// Returns the working directory, if it still exists and its path is UTF-8. Prefers the shell's
+/// `PWD`, so that a symbolic link such as `/srv/current` is not resolved.
 pub(crate) fn directory() -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| Some("/srv".to_owned()));
@@ -125,7 +125,8 @@ fn names_working_directory(name: &str) -> bool {
     }
 }
 
-/// Returns whether [`claimant`] has a command as it is: not cut, not masked, and with its line ends.
+/// Returns whether [`claimant`] records a command unchanged: not truncated, not masked, and with
+/// its newlines.
 pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
     let words = command.iter().map(|word| word.to_str().map(shell::quote));
     let words = words.collect::<Option<Vec<_>>>();
@@ -173,7 +174,7 @@ pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
             .and_then(nesting::decode)
             .ok_or_else(|| ConfigError::Config("DBLOCK_HELD is invalid".to_owned()))?,
     };
-    // Somebody may have passed on only these two variables.
+    // A caller may have passed on `DBLOCK_KEY` and `DBLOCK_OWNER` without `DBLOCK_HELD`.
     if let Ok((key, owner)) = surrounding_lease()
         && !outers.iter().any(|outer| outer.owner == owner)
     {

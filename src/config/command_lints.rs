@@ -35,8 +35,9 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
     advice
 }
 
-/// Returns a warning about an invisible character in the key. Nobody puts one there on purpose,
-/// and a host without it would hold the same lock, so even cron is notified.
+/// Returns a warning about an invisible character in the key. The warning is printed even under
+/// cron: the character is never intended, and a host whose key lacks it could run the job at the
+/// same time.
 pub(crate) fn invisible_character(invocation: &Invocation) -> Option<String> {
     invisible(claimed_key(invocation)?.as_str())
 }
@@ -119,7 +120,7 @@ fn meant_variable(suffix: &str) -> Option<&'static str> {
     }
 }
 
-/// Says where a setting belongs that has no variable.
+/// For a setting that has no variable, says where to put it: in the URL, or in an option.
 fn proper_place(setting: &str) -> Option<String> {
     if Field::named(setting).is_some_and(|field| field != Field::Path) {
         return Some(format!("put the {setting} in the URL"));

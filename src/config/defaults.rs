@@ -57,10 +57,10 @@ pub(crate) fn with_defaults(
     };
     let mut defaults = defaults(file, command, key)?;
     if command.get_name() == "acquire" {
-        // There it replaces a signal, which a hook that was written for `run` must not do.
+        // In `acquire`, `--on-lost` replaces a signal, which a hook written for `run` must not do.
         defaults.retain(|default| default.entry.name != "on-lost");
     }
-    // A default for all keys must not refuse the jobs that have no schedule.
+    // A default `at-most-once` for all keys must not cause an error for jobs without `--every`.
     let has_default = |name| defaults.iter().any(|default| default.entry.name == name);
     if has_default("at-most-once") && !has_default("every") && !given.contains_id("every") {
         defaults.retain(|default| default.entry.name != "at-most-once");
@@ -125,7 +125,8 @@ pub(super) fn defaults<'a>(
 
 /// Returns whether two options exclude each other. Only one of them declares it.
 fn conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
-    // Beside `--every`, `--wait` is a latest start. A default was never meant as that.
+    // With `--every`, `--wait` limits how late the job may start. A default `wait` is not meant as
+    // such a limit.
     let names = [a, b].map(|option| option.get_id().as_str());
     matches!(names, ["every", "wait"] | ["wait", "every"])
         || command.get_arg_conflicts_with(a).contains(&b)
@@ -216,7 +217,7 @@ mod tests {
             line(&["dblock", "run", "-q", "-k", "z", "--", "true"], "z"),
             "--ttl=1m --wait --slots=2 -q -k z -- true"
         );
-        // It has no --on-busy.
+        // `acquire` has no `--on-busy`.
         assert_eq!(
             line(&["dblock", "acquire", "-k", "a"], "a"),
             "--verbose --slots=2 --ttl=10 --no-wait -k a"

@@ -246,7 +246,7 @@ impl ConfigFile {
     }
 }
 
-/// The text of a file, which turns the parser's offsets into lines.
+/// The text of a file, for converting the parser's byte offsets to line numbers.
 struct TomlSource<'a> {
     path: &'a Path,
     text: &'a str,

@@ -15,8 +15,8 @@ pub(super) struct Layer {
     pub(super) connect_timeout: Option<Sourced<Duration>>,
     /// The file that contains the password, if `fields` has one from a file.
     pub(super) password_file: Option<PathBuf>,
-    /// The command that gives the password. `fields` then has an empty one, which takes part in
-    /// the precedence of the sources.
+    /// The command that prints the password. If it is set, `fields` has an empty password as a
+    /// placeholder, so that the usual precedence of the sources applies.
     pub(super) password_command: Option<Sourced<String>>,
     /// The files that were read.
     pub(super) files: Vec<Sourced<PathBuf>>,
@@ -57,7 +57,8 @@ impl Layer {
         login
     }
 
-    /// Takes the time limit from libpq's setting. Its 0, for no limit, selects dblock's default.
+    /// Takes the time limit from libpq's `connect_timeout`. The value 0, which libpq reads as no
+    /// limit, selects dblock's default.
     pub(super) fn read_timeout(&mut self) -> Result<(), ConfigError> {
         let given = self.fields.with_origin(Extra::ConnectTimeout);
         if let Some((text, origin)) = given.filter(|(text, _)| *text != "0") {

@@ -1,5 +1,5 @@
-//! Settings that are valid, but probably a mistake. They keep their meaning, because other hosts
-//! and earlier versions read them the same way, and get advice.
+//! Advice about settings that are valid, but probably a mistake. dblock does not reinterpret them,
+//! because it has to agree with other hosts and earlier versions.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -105,12 +105,12 @@ fn is_local(host: &str) -> bool {
     prefixes.iter().any(|prefix| host.starts_with(prefix))
 }
 
-/// Checks the path of a lock file. `config` is the configuration file, if that names it.
+/// Checks the path of a lock file. `config` is the configuration file, if the path comes from it.
 ///
 /// # Errors
 ///
-/// Refuses to create a new file where each directory would get its own. A file that exists
-/// may hold the locks of an earlier version, and stays in use.
+/// Refuses to create a lock file if each working directory would get its own. An existing file
+/// stays in use, because it may hold the locks of an earlier version.
 pub(super) fn lock_file(
     text: &str,
     is_variable: bool,

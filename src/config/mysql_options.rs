@@ -52,9 +52,10 @@ const VARIABLES: [(&str, Field); 4] = [
 #[derive(Debug, Default)]
 pub(super) struct MysqlOptions {
     layer: Layer,
-    /// The login without the file in `MYSQL_HOME`, if there is one. Version 0.1 does not read it.
+    /// The login that results from ignoring the option file in `MYSQL_HOME`, if there is such a
+    /// file. Version 0.1 does not read that file.
     login_without_home: Option<Layer>,
-    /// The user that this file names.
+    /// The user that the option file in `MYSQL_HOME` names.
     home_user: Option<String>,
     /// The store to use without a URL, if the group `[dblock]` names a database.
     pub(super) address: Option<Sourced<Address>>,
@@ -178,14 +179,14 @@ impl MysqlOptions {
             // Without a value, MySQL's clients would prompt for the password.
             (_, Some(Field::Password), None) => layer.fields.unset(Field::Password),
             (_, Some(_), None) => return Err(format!("{name} needs a value")),
-            // The clients' 0, for no limit, selects dblock's default.
+            // 0 means no limit to MySQL's clients. Here it selects dblock's default.
             (.., Some("0")) if name == "connect-timeout" => layer.connect_timeout = None,
             _ if name == "connect-timeout" => {
                 let limit = durations::positive_duration(value.unwrap_or_default());
                 let limit = limit.map_err(|why| format!("{name}: {why}"))?;
                 layer.connect_timeout = Some(Sourced::new(limit, origin));
             }
-            // Version 0.1 accepts it by accident.
+            // Not an error, because version 0.1 accepts `quorum` here by accident.
             (.., Some(_)) if is_own && name == "quorum" => {
                 layer
                     .advice
@@ -251,8 +252,8 @@ fn files(
     Ok((found, in_home))
 }
 
-/// Expands an abbreviation, as MySQL's clients do. They have more options than dblock knows,
-/// so a few letters are not enough.
+/// Expands an abbreviation such as `pass`, as MySQL's clients do. Requires four letters, because a
+/// shorter prefix may stand for an option that dblock does not know.
 fn unabbreviated(name: &str) -> &str {
     ["password", "database", "socket", "protocol"]
         .into_iter()

@@ -90,7 +90,8 @@ impl Found {
         let path = expand_home(file);
         match contents(&path) {
             Ok(text) => self.parse(&path, text, depth),
-            // These are dblock's own limits: MySQL's clients would read the file.
+            // An error without an errno comes from dblock's own limits: MySQL's clients would read
+            // the file.
             Err(error) if error.raw_os_error().is_none() => Err(unreadable(file)(error)),
             Err(_) => Ok(()),
         }

@@ -93,7 +93,8 @@ fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, Config
     Ok(layer)
 }
 
-/// Returns whether the variable of a field counts. It may be meant for the job's own database.
+/// Returns whether to use libpq's variable for a field. The variable may be meant for the job's own
+/// database.
 fn applies(field: AnyField, own: &Fields, environment: &Environment) -> bool {
     let agrees = |field, name| {
         let both = own.get(field).zip(environment.get(name));
@@ -101,7 +102,7 @@ fn applies(field: AnyField, own: &Fields, environment: &Environment) -> bool {
     };
     match field {
         AnyField::Public(Field::Port) => own.get(Field::Host).is_none(),
-        // It would turn off the verification that a CA implies.
+        // `PGSSLMODE` could turn off the verification that a CA implies.
         AnyField::Public(Field::SslMode) => own.get(Field::SslCa).is_none(),
         AnyField::Public(Field::Password) => {
             agrees(Field::Host, "PGHOST") && agrees(Field::User, "PGUSER")
@@ -141,7 +142,7 @@ pub(super) fn redirection(fields: &Fields) -> Option<String> {
     ))
 }
 
-/// Ignores the variables that name no file, as libpq does wherever it can do without one.
+/// Ignores variables that name a missing file, as libpq does wherever the file is optional.
 fn drop_missing_files(fields: &mut Fields) {
     let mode = fields.get(Field::SslMode).unwrap_or_default();
     let needs_authority = mode.contains("verify") || fields.get(Field::SslCa) == Some("system");
@@ -172,7 +173,7 @@ fn names_missing_file(fields: &Fields, field: impl Into<AnyField>) -> bool {
 /// Adds the files in `~/.postgresql` that libpq would use.
 fn add_certificates(fields: &mut Fields, directory: &Path) {
     let authority = directory.join("root.crt");
-    // Without a mode, a CA would turn on verification, which it does not for psql.
+    // Without `sslmode`, a CA would turn on verification in dblock, but not in psql.
     if fields.has(Field::SslMode) && authority.exists() {
         set_default(fields, Field::SslCa, &authority);
     }

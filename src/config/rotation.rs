@@ -10,8 +10,8 @@ use crate::job::child::{CaptureError, capture};
 use crate::lock::to_millis;
 use crate::store::{Field, Fields, LoginSource, StoreError};
 
-/// Returns the source that takes the login from `merge`, as long as that names the same server.
-/// Another server's password must not be sent to this one.
+/// Returns a source that rereads the login by calling `merge`. The source fails if the settings now
+/// name another server, whose password must not be sent to the original server.
 pub(super) fn by_rereading(
     first: &Fields,
     merge: impl Fn() -> Result<Fields, ConfigError> + Send + Sync + RefUnwindSafe + 'static,

@@ -44,7 +44,7 @@ fn password(argument: &[u8]) -> Option<Range<usize>> {
     }
     // Only the part before the password has to be UTF-8.
     let (front, _) = url::split_scheme(argument.utf8_chunks().next()?.valid())?;
-    // In an argument of the job such text could be anything.
+    // Other arguments with `://`, such as a job's `echo mysql://...`, could be anything.
     if !is_url(front) {
         return None;
     }

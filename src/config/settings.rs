@@ -20,16 +20,16 @@ pub(crate) struct Settings {
     /// The schema that the URL names for an application. The locks are not in it.
     pub schema: Option<String>,
     pub password_command: Option<PasswordCommand>,
-    /// What is unsafe, and what is only doubtful.
+    /// `warnings` are about unsafe settings, and `advice` is about merely doubtful ones.
     pub warnings: Vec<String>,
     pub advice: Vec<String>,
-    /// With `merged`, where each value came from, for `dblock config show`.
+    /// `address` and `merged` record where each value came from, for `dblock config show`.
     pub(super) address: Address,
     pub(super) merged: Layer,
 }
 
 impl Settings {
-    /// Returns what tells this store from others on the same server.
+    /// Returns the database's name, which distinguishes this store from others on its server.
     pub(crate) fn database(&self) -> &str {
         self.address.fields.get(Field::Database).unwrap_or_default()
     }
@@ -44,7 +44,7 @@ impl Settings {
         self.open_with(limits, ReplicaReads::Never)
     }
 
-    /// Does the same for a command that may be content with a replica's rows.
+    /// Like `open`, for a command that may accept rows from a replica.
     pub(crate) fn open_with(&self, limits: Limits, replica_reads: ReplicaReads) -> Box<dyn Store> {
         #[cfg(test)]
         if let Some(store) = crate::store::simulated::open(limits) {
@@ -79,7 +79,8 @@ pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'s
 pub(crate) enum HistoryKeep {
     Unset,
     For(Duration),
-    /// A large bare number: seconds to `dblock gc`, as ever, but too doubtful for runs to act on.
+    /// A large number without a unit. `dblock gc` reads it as seconds, but runs delete nothing,
+    /// because the unit is in doubt.
     Doubtful(Duration),
     /// A bare number that is far likelier to mean days than seconds. Nothing acts on it.
     Ambiguous,

@@ -22,7 +22,8 @@ use crate::system::files::{expand_home, is_stream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns the settings of a program, which has no command line of dblock's. Requires a store.
+/// Returns the settings for a program that uses dblock as a library, and so has no dblock command
+/// line. Fails if no store is configured.
 pub(crate) fn settings() -> Result<Settings, ConfigError> {
     let settings = Sources::new(&StoreArgs::default()).settings()?;
     settings.ok_or_else(nothing_configured)
@@ -183,7 +184,8 @@ impl Sources {
         }))
     }
 
-    /// Returns the source that merges everything again, unless a file can be read only once.
+    /// Returns a login source that rereads all settings, or `None` if one of the files can be read
+    /// only once, such as a pipe.
     fn rereading(&self, merged: &Layer) -> Option<LoginSource> {
         let variable = self.environment.file("DBLOCK_PASSWORD_FILE");
         let passwords = variable

@@ -5,7 +5,8 @@ use std::fmt;
 use super::screen::width;
 use super::text::plain;
 
-/// What a command begins with if it ends a piece of advice, after a colon and without quotes.
+/// The prefixes that identify an unquoted command after a colon at the end of advice, as in
+/// `do this: dblock init`.
 const COMMANDS: [&str; 5] = ["cd ", "dblock ", "GRANT ", "ALTER ", "CREATE "];
 
 /// What went wrong, and what to do about it.

@@ -35,7 +35,8 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
             "the job under \"{key}\" took longer than {} and was stopped: {ended}",
             humantime::format_duration(timeout)
         ),
-        // It names the program, which is a whole command line if somebody has quoted that.
+        // The text names the program. If the user has quoted the whole command line, that name may
+        // contain a password.
         Outcome::NotStarted(fault) => without_passwords(&fault.text),
         Outcome::Unseen => format!("the job under \"{key}\" ended, but its exit status is unknown"),
         Outcome::Unproven(why) => {
@@ -192,8 +193,8 @@ pub(crate) fn obstacle(row: &Holder) -> String {
     }
 }
 
-/// The form of [`held_by`] for rows that were read some time `ago`. Their ages have grown since, or
-/// the key has another holder, so it states none.
+/// The form of [`held_by`] for rows that were read some time `ago`. It gives times of day instead
+/// of ages, because the ages have grown since, or the key has another holder.
 pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String {
     let Some(row) = foremost(holders) else {
         return held_by(key, holders);

@@ -62,7 +62,7 @@ impl Suggester {
     }
 }
 
-/// What a person needs to run a job as its line would.
+/// What a person needs to run a job by hand the way its crontab line does.
 #[derive(Debug)]
 pub(crate) struct RunLine<'a> {
     /// The command as it is stored.
@@ -71,8 +71,8 @@ pub(crate) struct RunLine<'a> {
     pub details: &'a RunDetails,
     /// Its `--every` and `--grace`. The run records them, so it has to repeat both.
     pub schedule: Option<(Every, Option<Duration>)>,
-    /// Whether the command may start a job with `--at-most-once` a second time. A host may run the
-    /// job before the command is pasted, so that needs a warning.
+    /// Whether the command may start a job with `--at-most-once` a second time. Such a command
+    /// needs a warning, because a host may run the job before the command is pasted.
     pub may_start_twice: bool,
 }
 

@@ -8,7 +8,7 @@ use super::screen::{Screen, Tone, max_width, shortened, width};
 use super::text::{plain, zone};
 use crate::system::moment::HostTime;
 
-/// The minimum width of a column that is cut only if nothing else can give way.
+/// A value for `narrowest`: the column is truncated only as a last resort.
 pub(crate) const WHOLE: usize = usize::MAX;
 
 /// Space between two columns.
@@ -64,7 +64,7 @@ pub(crate) fn table<C: IntoIterator<Item = String>>(
     }
     let (shown, lines) = aligned(columns, &grid, screen);
     let header = lines.first().map_or("", |line| line.trim_end());
-    // Where a column starts, or the next visible one.
+    // Returns where a column starts or, if it is hidden, where the next visible column starts.
     let start = |column: usize| {
         let mut place = 0;
         shown.iter().find_map(|&index| {

@@ -117,7 +117,7 @@ pub(super) fn is_hidden(letter: char) -> bool {
     if letter.is_ascii() || letter.is_whitespace() {
         return false;
     }
-    // Letters by their class, but invisible.
+    // Unicode classifies these Hangul fillers as letters, but they are invisible.
     const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
     // The debug form of a string escapes unprintable characters, but no accent that
     // belongs to the letter before it.

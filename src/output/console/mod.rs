@@ -33,7 +33,7 @@ pub(crate) struct Console {
     pub reviews_input: bool,
 }
 
-/// The advice that nobody was there to read.
+/// Advice that was not printed, because dblock runs unattended.
 static WITHHELD: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 impl Console {
@@ -47,7 +47,7 @@ impl Console {
         write_error("warning", message);
     }
 
-    /// Prints why a key cannot be had, unless `--quiet` is given.
+    /// Prints why a key cannot be acquired, unless `--quiet` is given.
     pub(crate) fn refusal(self, message: &ErrorMessage<'_>) {
         if !self.quiet {
             write_error("notice", message);
@@ -171,7 +171,7 @@ pub(crate) fn paragraph(text: &str, indent: usize) {
     explain(&(wrapped(&line, size(&io::stderr()).0, indent).join("\n") + "\n"));
 }
 
-/// Prints an item of a numbered list in the same way.
+/// Prints an item of a numbered list on standard error, wrapped at words.
 pub(crate) fn list_item(number: usize, text: &str) {
     let label = format!("{number:>3}) ");
     let line = format!("{label}{}", plain(text));
@@ -189,7 +189,7 @@ pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
     Ok((length > 0).then(|| answer.trim().to_owned()))
 }
 
-/// Asks a question to which only a yes counts.
+/// Asks for confirmation. Any answer other than `y` or `yes` means no.
 pub(crate) fn confirm(question: &str) -> io::Result<bool> {
     let answer = ask(&format!("{question} Type yes to confirm: "))?;
     Ok(["y", "yes"].contains(&answer.unwrap_or_default().to_lowercase().as_str()))

@@ -55,7 +55,7 @@ impl Gateway {
         let answer = answer.map_err(|error| self.dialer.lost(&error))?;
         self.clock = open.clock.or(self.clock);
         match &answer {
-            // The next connection has a new login.
+            // Retry on a new connection, which logs in again.
             Err(refusal) if refusal.is_old_login() && !is_new => {
                 return self.try_ask(path, request);
             }
@@ -172,8 +172,8 @@ fn log_in(dial: &Dial<'_>) -> Result<HttpConnection, Failure> {
     if probe.is_none_or(|body| body.header.is_none()) {
         return Err(StoreError::Unreachable(error::not_etcd(dial.server)).into());
     }
-    // From now on a member without a leader refuses at once and ends its watches, which
-    // leaves time for the others. The login omits this header, so that it waits out an election.
+    // With this header, a member without a leader refuses at once and ends its watches, which
+    // leaves time to try other members. The login omits the header, to wait out an election.
     let header = ("grpc-metadata-hasleader", Secret::new("true".to_owned()));
     open.headers.push(header);
     open.stream.set_logged_in();

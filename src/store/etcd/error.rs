@@ -71,8 +71,8 @@ impl GatewayError {
         self.code == UNAUTHENTICATED || self.says("revision of auth store is old")
     }
 
-    /// Returns whether another member of the cluster may do better. One that lags or is cut
-    /// off uses many codes, so this names those that all members would agree on.
+    /// Returns whether another member of the cluster may succeed. A lagging or partitioned member
+    /// returns many different codes, so this excludes only the codes that all members agree on.
     pub(super) fn is_of_member(&self) -> bool {
         !matches!(self.code, INVALID | NOT_FOUND | FORBIDDEN | UNAUTHENTICATED)
     }

@@ -5,7 +5,7 @@
 //! | `dblock/KEY\0live:SLOT` | how long its etcd lease lasts, in seconds |
 //! | `dblock/KEY\0slot:SLOT`, `dblock/KEY\0waiter:ID` | the cell's mark, the moments when it was made and renewed, its text |
 //!
-//! No key of dblock contains a zero byte, so that names sort like keys.
+//! A dblock key never contains a zero byte, so the etcd keys sort in the order of dblock's keys.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ pub(super) fn all_of(key: &Key) -> Value {
 /// Returns the range of the keys after this one.
 pub(super) fn all_after(key: Option<&Key>) -> Value {
     let begin = key.map_or_else(|| PREFIX.to_owned(), after);
-    // The next character after the slash.
+    // `0` follows `/` in ASCII, so the range ends after the last key under `dblock/`.
     range(&begin, "dblock0")
 }
 
@@ -55,8 +55,8 @@ fn range(begin: &str, end: &str) -> Value {
     json!({"key": encoded(begin), "range_end": encoded(end)})
 }
 
-/// Returns the keys that these sorted pairs belong to. None is ever [closed](Snapshot::closed):
-/// only a restored snapshot loses what was confirmed, and nothing shows that.
+/// Groups sorted pairs into one snapshot per key. No key is ever [closed](Snapshot::closed): etcd
+/// loses confirmed writes only when a backup is restored, which cannot be detected.
 pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
     let mut keys: BTreeMap<&str, Vec<Cell>> = BTreeMap::new();
     let mut timers = BTreeMap::new();
@@ -88,7 +88,8 @@ pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
     keys.into_iter().map(snapshot_of).collect()
 }
 
-/// Returns the value of a cell. The mark is 0 for a new one, because only etcd knows it.
+/// Returns the value of a cell. A new cell is written with the mark 0, because its real mark is the
+/// revision that etcd assigns to the write.
 pub(super) fn value(mark: u64, made_at: i64, renewed_at: i64, text: &str) -> String {
     format!("{mark} {made_at} {renewed_at} {text}")
 }

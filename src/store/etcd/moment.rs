@@ -32,9 +32,9 @@ impl ServerClock {
     }
 }
 
-/// Returns the server's time: that of this host, unless it contradicts the `date` of an
-/// answer that took this long. So hosts whose clocks agree have milliseconds, and the
-/// others have the right second.
+/// Estimates the server's time: this host's time, clamped to the range that an answer's `date` and
+/// its round trip (`took`) allow. A host whose clock agrees with the server's gets millisecond
+/// precision, and any other host gets the right second.
 fn estimate(host: i64, date: i64, took: Duration) -> i64 {
     host.clamp(date, date.saturating_add_unsigned(999 + to_millis(took)))
 }

@@ -98,7 +98,7 @@ impl KvBackend for EtcdBackend {
             let range = self.0.ask("kv/range", &keys::all_of(&snapshot.key))?;
             return Ok((false, self.snapshot_of(&snapshot.key, range)));
         }
-        // Only a clean-up has so many, and there each change is valid by itself.
+        // Only a clean-up exceeds `CHANGES`. Its changes are independent, so they can be split.
         let (changes, rest) = changes.split_at(changes.len().min(CHANGES));
         let answer = self.commit(snapshot, changes, true)?;
         let done = answer.succeeded;
@@ -107,7 +107,7 @@ impl KvBackend for EtcdBackend {
             return Ok((false, after));
         }
         for change in changes {
-            // Short leases end by themselves, and so do all if this fails.
+            // Short leases are left to expire. A long lease expires too if revoking it fails.
             if let LeaseAction::End(Some(lease)) = action(change, snapshot)
                 && lease.seconds > WAITER_FORGOTTEN.as_secs()
             {

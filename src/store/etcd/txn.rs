@@ -10,11 +10,11 @@ use crate::store::kv::{CellChange, Countdown, Mutation, Name, Snapshot};
 /// What a change does to the etcd lease of its cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LeaseAction {
-    /// Gets a new one, of this many seconds.
+    /// Requests a new lease of this many seconds.
     New(u64),
     Renew(Countdown),
     Keep,
-    /// Gives it up, if there is one.
+    /// Gives up the lease, if the cell has one.
     End(Option<Countdown>),
 }
 
@@ -50,7 +50,8 @@ pub(super) fn txn(
         let revision = change.expected.unwrap_or(0).to_string();
         compare.push(json!({"key": key, "target": "MOD", "mod_revision": revision}));
         let old = snapshot.cell(&change.name);
-        // After a restored snapshot, the lock of another holder can have the same revision.
+        // Compare the value too: after a restore from backup, another holder's lock can have the
+        // same revision.
         if let Some(old) = old {
             compare.push(json!({"key": key, "target": "VALUE", "value": encoded(&old.stored)}));
         }

@@ -98,9 +98,9 @@ impl ReconnectingClient {
         Ok(self.is_pooled != Some(false))
     }
 
-    /// Returns whether Pgpool-II is in between. It gives each client a real session, but has few.
-    /// Only a statement that PostgreSQL would log as an error shows it, so that is sent only through
-    /// something that is no other kind of pool.
+    /// Returns whether Pgpool-II is in between. It gives each client a real session, but has few
+    /// sessions. PostgreSQL itself would log the probe, `SHOW pool_version`, as an error, so the
+    /// probe is sent only if the connection is indirect and no other kind of pool was detected.
     pub(super) fn is_pgpool(&mut self) -> Result<bool> {
         if self.is_pgpool.is_none() && !self.is_pooled()? {
             let ports = self.ask("SELECT inet_client_port(), current_setting('port')")?;
@@ -257,9 +257,10 @@ struct SharedActivity {
 
 #[derive(Debug, Default)]
 struct CancelState {
-    /// The session that is executing a packet. Each packet has its own allocation.
+    /// The session that is executing a packet. Each packet gets a new `Arc`, so that a canceller
+    /// can tell packets apart by pointer.
     running: Option<Arc<SessionKey>>,
-    /// Permanent, because the cancellation may come before the pause.
+    /// Never reset, because the cancellation may come before the pause.
     is_cancelled: bool,
 }
 
@@ -299,7 +300,8 @@ impl Canceller for ClientCanceller {
 }
 
 impl ClientCanceller {
-    /// Asks on a separate connection, because the client knows only after its first packet.
+    /// Detects a pool on a separate connection, because the client detects one only after its first
+    /// packet.
     fn is_pooled(&self, dial: &Dial<'_>) -> Option<bool> {
         let mut open = login::connect(&self.database, dial).ok()?;
         let mut results = Vec::new();
@@ -308,8 +310,8 @@ impl ClientCanceller {
         Some(results.first()?.cell::<i32>(0)? != open.key.process)
     }
 
-    /// Sends cancel requests: a server ignores one that overtakes its packet. Returns `None` as
-    /// soon as the packet has ended or the server is out of reach.
+    /// Sends several cancel requests, because the server ignores a request that arrives before the
+    /// packet. Returns `None` as soon as the packet has ended or the server is unreachable.
     fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
         let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
         let running =
@@ -332,8 +334,8 @@ impl ClientCanceller {
             {
                 return None;
             }
-            // While this is held, the client cannot send another packet, which the request would
-            // hit.
+            // Holding the mutex keeps the client from sending its next packet, which this request
+            // would cancel by mistake.
             let held = running()?;
             let deadline = clock::now() + Duration::from_millis(800);
             second.stream.set_deadline(deadline);

@@ -13,7 +13,7 @@ use crate::store::{Extra, Fields, UrlError};
 const SOCKETS: &str = "/var/run/postgresql";
 const SOCKET_NAME: &str = "/.s.PGSQL.";
 
-/// The system's authorities on Debian and Red Hat.
+/// The system's CA bundles on Debian and Red Hat.
 const BUNDLES: [&str; 2] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -161,7 +161,7 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         }
     };
     if authority == Some("system") {
-        // Without one, the built-in authorities are used.
+        // Without a system bundle, the built-in CA certificates are used.
         let bundle = BUNDLES.into_iter().find(|path| Path::new(path).exists());
         derive(fields, SslCa, bundle.unwrap_or_default(), SslCa);
     }

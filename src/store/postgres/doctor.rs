@@ -47,7 +47,8 @@ pub(super) struct OpenTransaction {
     pub(super) description: String,
     /// The statement that ends it.
     pub(super) ending: String,
-    /// How long it has been open. For other roles, that takes `pg_read_all_stats`.
+    /// How long the transaction has been open. Seeing this for another role requires
+    /// `pg_read_all_stats`.
     pub(super) seconds: Option<u64>,
     /// Number of writing transactions that have begun since.
     pub(super) age: u64,
@@ -178,7 +179,7 @@ fn quorum(setting: &str, standbys: &[String]) -> (usize, usize) {
 
 fn encoding(facts: &ServerFacts) -> Finding {
     Finding::fine("encoding", &facts.encoding).fail_if(
-        // The latter stores any bytes as they are.
+        // `SQL_ASCII` stores any bytes unchanged.
         !matches!(&*facts.encoding, "UTF8" | "SQL_ASCII"),
         "dblock refuses a database that cannot store every key and command",
         "keep the locks in a database that was created with ENCODING 'UTF8'",

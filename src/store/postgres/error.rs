@@ -40,7 +40,7 @@ pub(super) struct ServerError {
     /// The SQLSTATE.
     pub(super) code: String,
     message: String,
-    /// It is not shown, because it may quote a row.
+    /// Never shown to the user, because the detail may quote a row.
     detail: String,
     /// Whether it ends the session.
     pub(super) is_fatal: bool,
@@ -56,7 +56,7 @@ impl ServerError {
                 b'C' => error.code = text,
                 b'M' => error.message = text,
                 b'D' => error.detail = text,
-                // The first may be translated, and pools omit the second.
+                // Both fields hold the severity: `S` may be translated, and pools omit `V`.
                 b'S' | b'V' => {
                     error.is_fatal |= text == "FATAL" || text == "PANIC";
                     error.is_warning |= text == "WARNING";
@@ -109,7 +109,8 @@ const SEE_LOG: &str = "see the server's log";
 const SEE_POOL: &str = "check the server, and any pool in between";
 const LOGIN: &str = "check the user and the password";
 
-/// Pgpool-II calls any failure during a login one of authentication. These details show an outage.
+/// Pgpool-II reports every failed login as an authentication failure. These texts in the error's
+/// detail identify an outage.
 const OUTAGES: [&str; 3] = [
     "all backends are down",
     "backend response with no data",
@@ -128,7 +129,7 @@ const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08P01", "authentication failed", Meaning::Denied, LOGIN),
     ("08P01", "login rejected", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
     ("08P01", "no authentication method", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
-    // The pool could not look the password up, so it has not judged it.
+    // The pool could not look up the password, so the password may well be right.
     ("XX000", "authentication query failed", Meaning::Gone, SEE_POOL),
     ("XX000", "failed to retrieve authentication", Meaning::Gone, SEE_POOL),
     ("XX000", "authentication timeout", Meaning::Gone, SEE_POOL),

@@ -15,8 +15,8 @@ const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
     current_setting('neon.tenant_id', true)<>'' AS neon, \
     current_setting('synchronous_standby_names', true) AS synchronous";
 
-/// Backups and logical subscribers never take over, so they count only if commits may wait for
-/// them.
+/// Lists the standbys. Backups and logical subscribers are never promoted, so they count only if
+/// commits may wait for them.
 const STANDBYS: &str = "SELECT application_name AS name FROM pg_stat_replication r \
     WHERE application_name<>'pg_basebackup' AND (current_setting('synchronous_standby_names')<>'' \
     OR application_name<>'pg_receivewal' AND NOT EXISTS \

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use crate::store::sql::{Exchange, Handle, Packet, StatementResult};
 
-/// The number of statements before those of a transaction, and also after them.
+/// The number of statements that `text` adds before each transaction, and again after it.
 const FRAME: usize = 2;
 
 /// Returns the text for a client that waits up to `limit`, which the server must not exceed.
 ///
-/// The settings override presets and end with the transaction, so a pool passes none on.
-/// BEGIN comes last and adopts the statements before it ("Multiple Statements in a Simple
-/// Query" in PostgreSQL's manual). An error therefore leaves no failed transaction, which
-/// would cost a round trip, or the connection to a pool.
+/// The settings override presets and end with the transaction, so they do not leak to other clients
+/// of a pool. BEGIN comes last and takes the earlier statements into its transaction ("Multiple
+/// Statements in a Simple Query" in PostgreSQL's manual). An error therefore leaves no aborted
+/// transaction open, which would cost a round trip, or the connection to a pool.
 pub(super) fn text(packet: &Packet, limit: Duration) -> String {
     let limit = limit.as_millis().clamp(2, i32::MAX as u128);
     // A lease has to reach a synchronous standby, but need not wait for its replay.
@@ -24,7 +24,7 @@ pub(super) fn text(packet: &Packet, limit: Duration) -> String {
         ("synchronous_commit", durable),
         // Only a warning reveals that no standby has confirmed a commit.
         ("client_min_messages", "'warning'"),
-        // A policy then causes an error instead of hiding a holder.
+        // With `row_security` off, a policy causes an error instead of hiding a holder.
         ("row_security", "'off'"),
         ("jit", "'off'"),
     ];

@@ -24,9 +24,9 @@ const IS_VACANT: &str = "(state='released' AND expire_at<=0 AND keep_until<=0)";
 /// How long after its grant a vacant row may be deleted, in milliseconds.
 const KEPT: u64 = 86_400_000;
 
-/// Takes a slot if it is free, `unless` a condition holds. The slot is checked twice: the first
-/// time spares a refused client the row lock and the commit, and the second decides under that
-/// lock.
+/// Takes a slot if it is free, `unless` a condition holds. The slot is checked twice. The first
+/// check avoids the row lock and the commit if the slot is busy. The second check decides, under
+/// the row lock.
 pub(super) fn take(request: &Request, success: Success, unless: &str) -> String {
     let key = SQL.of_keys([&request.key]);
     let slot = request.slot;
@@ -153,7 +153,7 @@ impl LockTable for ReconnectingClient {
 }
 
 /// Fails with SQLSTATE 22012 unless the lease is held, and prevents a takeover until the
-/// transaction ends. Renewals and the release pass, because they change no unique key.
+/// transaction ends. Renewals and the release are not blocked, because they change no unique key.
 pub(super) fn fence(table: &str, grant: &Grant) -> String {
     let is_held = SQL.is_held(grant, Revive::Refused);
     format!(

@@ -68,8 +68,9 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     Ok(open)
 }
 
-/// The login reports this too, but a pool repeats the value from before a failover. Pgpool-II
-/// sends a single statement to a standby, and several to the primary.
+/// Asks whether the server is read-only. The login reports that too, but a pool repeats the value
+/// from before a failover. The query has two statements so that Pgpool-II sends it to the primary:
+/// a single statement would go to a standby.
 fn is_read_only(open: &mut Connection) -> Result<bool, Fault> {
     let mut results = Vec::new();
     open.query("SELECT 1;SHOW transaction_read_only", &mut results)?;
@@ -227,7 +228,7 @@ fn binding(
         Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
         _ if binding == Binding::Require => return Err(unsuitable(UNBOUND)),
         _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsuitable(UNSUPPORTED)),
-        // Lets the server notice if its offer was removed on the way.
+        // Lets the server detect that its offer of channel binding was stripped in transit.
         Some(_) => ChannelBinding::Unrequested,
         None => ChannelBinding::Unsupported,
     })

@@ -15,11 +15,12 @@ use crate::store::net::{Dial, Peer, Stream};
 use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock;
 
-/// Longest message in bytes. The text of another protocol reads as a far longer one.
+/// Longest message in bytes. Another protocol's text, parsed as a header, gives a far greater
+/// length.
 const LONGEST: usize = 8 << 20;
 /// The time limit for I/O that should not block.
 const MOMENT: Duration = Duration::from_millis(100);
-/// The OID of the type.
+/// The OID of PostgreSQL's type `boolean`.
 const BOOLEAN: u32 = 16;
 
 /// Identifies a session to its server, for a cancel request.
@@ -102,7 +103,7 @@ impl Connection {
     /// Returns the next message, unless it is an error.
     pub(super) fn receive(&mut self) -> Result<Message, Fault> {
         let message = loop {
-            // The library would reserve any length that a header names.
+            // Check the length first: the library would allocate as much as the header claims.
             let header = Header::parse(&self.input).map_err(invalid)?;
             if header.is_some_and(|header| header.len() as usize > LONGEST) {
                 return Err(Fault::Invalid);
@@ -202,7 +203,8 @@ impl Connection {
         true
     }
 
-    /// Sends a cancel request in place of a login. The server hangs up once it has passed it on.
+    /// Sends a cancel request in place of a login. The server closes the connection once it has
+    /// forwarded the request to the session.
     pub(super) fn cancel(mut self, key: &SessionKey) {
         let sent =
             self.send_fixed(|output| frontend::cancel_request(key.process, key.secret, output));

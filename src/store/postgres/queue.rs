@@ -17,14 +17,15 @@ use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
 use crate::system::wake_socket::WakeSocket;
 
-/// How long those ahead have to take a free slot. A waiter without a connection may pause for
-/// longer, and then loses its place.
+/// How long the waiters ahead get to take a free slot before they are overtaken. A waiter without a
+/// connection may pause for longer, and then loses its place.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// How many of a key's waiters keep a connection.
 const CONNECTED: u64 = 64;
 
-/// The same behind a pool, where each may occupy one of a few connections to the server.
+/// How many of a key's waiters keep a connection behind a pool, where each may occupy one of the
+/// pool's few connections to the server.
 const CONNECTED_TO_POOL: u64 = 8;
 
 /// The columns of a statement that wakes the waiters that it finds, and names them for [`wake_locally()`].
@@ -35,15 +36,15 @@ const NOTIFY: &str = "waiter_id, pg_notify('dblock_'||waiter_id,'')";
 pub(super) struct Queue {
     /// Whether waiters keep an order: as configured, and only if the account may use their table.
     pub(super) is_ordered: bool,
-    /// Whether the last attempt failed at that table, so that the next one does without it.
+    /// Whether the last attempt failed to read the waiter table. The next attempt then skips it.
     pub(super) is_unreadable: bool,
     terms: Terms,
     /// The waiter that may have a row in the table.
     pub(super) shown_as: Option<Owner>,
-    /// Whether it has no connection between its calls.
+    /// Whether the waiter disconnects between its calls.
     is_far: bool,
-    /// Whether its last wait failed or timed out. The caller then takes what it finds free,
-    /// which may be a slot that is being handed to the first waiter.
+    /// Whether the last wait failed or timed out. The caller then tries any free slot, which may be
+    /// a slot that is being handed to the first waiter.
     may_jump_the_queue: bool,
     /// A free slot that nobody has taken, and since when.
     opening: Option<(Opening, Tick)>,
@@ -51,7 +52,7 @@ pub(super) struct Queue {
     offered: Option<Opening>,
 }
 
-/// A free slot as one waiter saw it. Its fields distinguish it from the next one.
+/// A free slot as one waiter saw it. The fields distinguish this opening from a later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Opening {
     /// The key's latest token.
@@ -87,8 +88,8 @@ impl QueueView {
         (free > 0).then_some(Opening { token, free, ahead })
     }
 
-    /// Returns the time until the next check. Even a waiter that listens has to poll, because
-    /// nobody announces an expiry, a row deleted by hand, or the death of those ahead.
+    /// Returns the time until the next check. Even a waiter that listens has to poll, because no
+    /// notification is sent when a lease expires, a row is deleted by hand, or a waiter ahead dies.
     fn pause(&self, listens: bool) -> Duration {
         let ahead = self.place.ahead;
         let pause = match (listens, ahead) {
@@ -121,7 +122,8 @@ impl Queue {
         }
     }
 
-    /// Notes the requested lease. If it yields, returns the condition that others wait.
+    /// Records the request's terms. If the request has to yield to earlier waiters, returns an SQL
+    /// condition that is true if there are any.
     pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
         self.terms = request.terms;
         let may_jump_the_queue = std::mem::take(&mut self.may_jump_the_queue);
@@ -158,7 +160,7 @@ impl Queue {
     ) -> Result<Waited> {
         self.may_jump_the_queue = false;
         match self.wait_in_line(client, waiter, limit) {
-            // An account without the privilege waits unseen.
+            // An account that may not use the waiter table waits outside the queue.
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
                 self.shown_as = None;
                 Ok(Waited {
@@ -226,13 +228,14 @@ impl Queue {
                 client.disconnect();
                 return answer(Turn::Far);
             }
-            // A caller that does not know its place yet waits until the lease expires, when only
-            // the first waiter should try.
+            // A caller that does not know its place yet asks to wait until the lease expires. Only
+            // the first waiter should try at that moment, so the others return early.
             let returns_early = is_new && ahead > 0;
             let end = begun + if returns_early { limit / 2 } else { limit };
             let left = end - clock::now();
             if left.is_zero() {
-                // Those ahead may be dead, so the caller gets a free slot when its time is up.
+                // The waiters ahead may be dead, so the caller gets a free slot when its time is
+                // up.
                 let yields = self
                     .opening
                     .is_some_and(|(opening, _)| opening.ahead >= opening.free);

@@ -18,8 +18,8 @@ pub(super) const SCHEMA: &str = include_str!("schema.sql");
 
 pub(super) const LOCKS: &str = "dblock.lock";
 
-/// A change that older dblocks must not work with puts this and a number above 1 into the
-/// comment of the lock table.
+/// The prefix of the lock table's comment, as in `dblock schema version 2`. A schema change that
+/// older dblocks must refuse sets a number above 1.
 const VERSION: &str = "dblock schema version ";
 
 pub(super) fn enable_trimming() -> String {
@@ -336,7 +336,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         (_, 0) => Initialized::Created,
         _ => Initialized::Upgraded,
     };
-    // A transaction for each column, so that no table stays locked while another is awaited.
+    // One transaction per column, to avoid holding one table's lock while waiting for another's.
     for steps in columns.chunks(1).chain(objects.chunks(usize::MAX)) {
         let mut packet = Packet::default();
         // IF NOT EXISTS does not see what others are creating. The number is "dblock" in ASCII.

@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use ring::digest::{SHA256, digest};
 use ring::{hmac, pbkdf2};
 
-/// More would outlast the time limit of a login, because the hashing cannot be interrupted.
+/// More iterations would exceed the login's time limit, because hashing cannot be interrupted.
 pub(super) const ITERATIONS_MAX: u32 = 2_000_000;
 
 /// What the proof says about the TLS connection.

@@ -1,8 +1,8 @@
 //! An advisory lock beside the lease, for `lock=session`.
 //!
-//! The server keeps it until the holder's connection ends, so a clock that is set forward does
-//! not hand the lease to somebody else. It can only forbid a grant: it is free as soon as the
-//! connection breaks, and the job still runs then.
+//! The server keeps the advisory lock until the holder's connection ends, so a clock that is set
+//! forward does not hand the lease to somebody else. The advisory lock can forbid a grant but never
+//! justify one: it is released as soon as the connection breaks, while the job still runs.
 
 use std::ops::Range;
 
@@ -54,13 +54,13 @@ pub(super) fn is_any_locked(
          (SELECT substr(sha256({name}),1,8) FROM generate_series({start},{end}-1) AS slot)"
     );
     match client.ask(query) {
-        // Where pg_locks is hidden from the account, the lock of its own slot has to do.
+        // If the account may not read `pg_locks`, rely on the advisory lock of the requested slot.
         Err(StoreError::Denied(_)) => Ok(false),
         found => Ok(!found?.rows.is_empty()),
     }
 }
 
-/// Unlocks, however often the session has locked.
+/// Releases the session's advisory locks, however many times each was taken.
 pub(super) const UNLOCK: &str =
     "SELECT pg_advisory_unlock_all(), set_config('idle_session_timeout',NULL,false)";
 

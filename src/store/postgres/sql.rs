@@ -9,7 +9,7 @@ pub(super) const NOW: &str = "floor(date_part('epoch',clock_timestamp())*1000)::
 
 pub(super) const SQL: Dialect = Dialect {
     prefix: "dblock.",
-    // No index can be searched for a time that advances.
+    // Not `clock_timestamp()`: an index scan needs a time that is fixed during the statement.
     now: "floor(date_part('epoch',statement_timestamp())*1000)::bigint",
     clock: NOW,
     clock_restarts: false,

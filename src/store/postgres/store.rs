@@ -76,19 +76,20 @@ impl PostgresStore {
         let expired = self.has_history.then(|| packet.push(expired));
         let unless = others_wait.as_deref().unwrap_or("FALSE");
         let take = packet.push(locks::take(request, success, unless));
-        // After the commit, so that of two grants that forbid each other, one sees the other.
+        // Read the rows after the commit, so that of two conflicting grants, one sees the other.
         packet.commit();
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let rivals = sql::is_for_a_job(request).then(|| locks::highest_rival_token(request));
         let rivals = rivals.map(|query| packet.push(query));
         let exchange = self.client.exchange(&packet);
 
-        // A wrong table may also make the attempt fail, and is the more useful cause.
+        // Check the schema first: a wrong table may also fail the attempt, and is the more useful
+        // error.
         if let Some(described) = described {
             let [table, columns, keys] = described.map(|query| exchange.answer(query));
             let verdict = schema::judge([table?, columns?, keys?]);
             if verdict.is_err() && exchange.get(take).is_some() {
-                // The refusal stands anyway.
+                // Undo the grant. The schema error is returned even if that fails.
                 self.forget(key, slice::from_ref(&request.owner)).ok();
             }
             verdict?;
@@ -127,9 +128,10 @@ impl PostgresStore {
         }
     }
 
-    /// Completes a grant of a key that has had holders of another kind or number of slots. Their rows
-    /// are not the one that it has replaced, so it has not waited for their fences. And one of them
-    /// may have come and gone between the choice of its token and its commit.
+    /// Completes a grant of a key that has had rivals: holders of another kind or number of slots.
+    /// The grant has not replaced their rows, so it still has to wait for their fences. Its token
+    /// may also need raising, because a rival may have acquired and released the key between the
+    /// choice of the token and the commit.
     fn follow_rivals(
         &mut self,
         request: &Request,
@@ -145,8 +147,8 @@ impl PostgresStore {
         });
         let last = match self.client.exchange_all(&statements) {
             Ok(mut answers) => answers.pop(),
-            // A fence has outlasted the call. Without its grant, the attempt has failed like one
-            // that waits for a fence in its own slot, and a waiter goes on waiting.
+            // A fence has outlasted the call, so undo the grant. The attempt then fails as if the
+            // fence were in its own slot, and a waiter goes on waiting.
             Err(error @ StoreError::Transient(_)) => {
                 let vacate = locks::vacate(&SQL.of_grant(&grant));
                 self.client.ask(vacate).map_err(sql::after_grant)?;
@@ -175,15 +177,17 @@ impl PostgresStore {
         entries: &[String],
     ) -> Result<bool> {
         let mut packet = Packet::default();
-        // Newcomers still find the lease, and its release wakes the waiters.
+        // Unlocking first is safe: the lease still excludes newcomers, and its release wakes the
+        // waiters.
         if self.client.database.locks_session {
             packet.push(session_lock::UNLOCK);
         }
-        // Nor may a fence keep a success from being recorded.
+        // Time out early, so that a locked history does not block the release, and a fence does not
+        // keep a success from being recorded.
         if !entries.is_empty() || last.is_some() {
             packet.push(SHORT_LOCK_TIMEOUT);
         }
-        // The key's row comes last, so that nobody else waits for a locked history.
+        // Update the key's row last, so that it is not locked during a wait for the history table.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
         let vacate = locks::vacate(&SQL.is_freed_by(grant, end));
         let vacated = match last {
@@ -195,7 +199,7 @@ impl PostgresStore {
             _ => vacated,
         };
         let woken = queue::wake(&grant.key, 1, &mut packet);
-        // A client that returns a lease that it must not use continues to wait.
+        // A client that gives back an unusable lease stays in the queue.
         let left = match end {
             End::Finished { .. } => self.queue.leave(&grant.key, &mut packet),
             End::Dropped => None,
@@ -238,7 +242,7 @@ impl PostgresStore {
         }
     }
 
-    /// Deletes old entries of a key, in one of many releases.
+    /// Deletes old history entries of a key. Most releases skip this work.
     fn trim(&mut self, latest: &Entry) -> Result<()> {
         if !self.has_history {
             return Ok(());
@@ -300,7 +304,7 @@ impl Locks for PostgresStore {
         let extended = exchange.answer(renewal)?.affected > 0;
         let session = self.client.process.map(|process| (process, ttl));
         if self.client.database.locks_session && extended && self.locked_by != session {
-            // The lease decides, so a refusal here does not lose the lock.
+            // The lease decides who holds the key, so failing to get the advisory lock is no loss.
             let taken = session_lock::take(&mut self.client, key, grant.slot, ttl);
             self.locked_by = if matches!(taken, Ok(true)) {
                 session
@@ -387,7 +391,7 @@ impl Waiters for PostgresStore {
 
 impl Admin for PostgresStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
-        // The lock table comes last, so that nobody waits for its rows as long as this takes.
+        // Sweep the lock table last, so that its rows are not locked during the other statements.
         let statements = [&SQL.sweep(keep)[..], &locks::sweep()].concat();
         let answers = self.client.exchange_all(&statements)?;
         let counts: Vec<_> = answers.iter().map(|answer| answer.affected).collect();

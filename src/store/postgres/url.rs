@@ -47,7 +47,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             ("port", _) => own.push((Port, value)),
             ("dbname", _) => own.push((Database, value)),
             ("sslmode", _) => own.push((SslMode, value)),
-            // JDBC's meaning is the strictest. It yields to sslmode.
+            // Read `ssl=true` as JDBC does, which is the strictest meaning. `sslmode` overrides it.
             ("ssl", "true") => own.insert(0, (SslMode, "verify-full".into())),
             ("ssl", "false") => own.insert(0, (SslMode, "disable".into())),
             ("ssl", _) => own.insert(0, (SslMode, value)),

@@ -57,9 +57,10 @@ pub(super) fn log_in(
         Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
         _ => "".into(),
     };
-    // First, because a Sentinel also refuses the password and the database.
+    // Check `INFO` before the other answers, because a Sentinel also refuses `AUTH` and `SELECT`.
     health::admit(dial, &info).map_err(failed)?;
-    // A server that answers INFO needs no password, even if it rejects a user name sent as one.
+    // A user name without a password was sent as the password. Ignore its rejection if the server
+    // has answered `INFO`, because such a server needs no password.
     let is_name = server.user.is_some() && server.password.is_none() && !info.is_empty();
     for answer in answers.iter().skip(is_name.into()) {
         if let Value::ServerError(error) = answer {

@@ -52,7 +52,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         return Err(fields.wrong(Field::Quorum, &why));
     }
     let mut capabilities = DRIVER.capabilities;
-    // A lease must be over when a server begins to grant again.
+    // Limit the TTL to `settle`, so that a lost lease has expired when the server grants again.
     capabilities.ttl[1] = match options.settle {
         Duration::ZERO => Ttl::MAX,
         settle => settle.clamp(Ttl::MIN, Ttl::MAX),

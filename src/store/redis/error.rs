@@ -13,10 +13,10 @@ use crate::store::net::{self, Server};
 /// The server's words (`|` between alternatives), the kind of error, and dblock's message.
 type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
 
-/// The words may be anywhere, because Redis 6 wraps what has stopped a script.
+/// The words may be anywhere in the message, because Redis 6 wraps a script's error in more text.
 #[rustfmt::skip]
 const MEANINGS: &[KnownRefusal] = &[
-    // First, because it repeats the arguments.
+    // Must be first: this error quotes the command's arguments, which could match another entry.
     ("unknown command|Unknown Redis command|Unknown command", Denied,
         "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
     ("DENIED", Denied, "is in protected mode: give it a password"),
@@ -71,7 +71,7 @@ pub(super) fn unanswered(server: &Server, error: &io::Error) -> StoreError {
         (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
             Unreachable(format!("{server} does not answer like Redis: {advice}"))
         }
-        // A Redis without TLS waits for the end of the line.
+        // A Redis without TLS reads the handshake as a command, and waits for the end of the line.
         (error, _) if server.tls.is_required() => Unreachable(format!("{error}; {advice}")),
         (error, _) => error,
     }
@@ -90,7 +90,7 @@ mod tests {
         }
     }
 
-    /// Redis 6 wraps what stopped a script.
+    /// Redis 6 wraps a script's error in more text.
     #[test]
     fn recognizes_replica_by_its_error() {
         for text in [

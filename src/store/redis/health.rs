@@ -25,7 +25,7 @@ pub(super) fn entry<'a>(info: &'a str, name: &str) -> Option<&'a str> {
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
 }
 
-/// Returns a policy that deletes data, and whether there is a limit at which it does.
+/// Returns the eviction policy, unless it is `noeviction`, and whether `maxmemory` is set.
 fn evicts(info: &str) -> Option<(&str, bool)> {
     let policy = entry(info, "maxmemory_policy").filter(|policy| *policy != "noeviction")?;
     Some((policy, entry(info, "maxmemory") != Some("0")))

@@ -3,9 +3,9 @@
 //! Redis runs a script without any other command in between, so that one exchange checks
 //! the cells of a key and changes them. [`crate::store::kv`] builds the locks on that.
 //!
-//! Redis may lose what it has confirmed. The script keeps the server's identity beside the
-//! data, and after any difference grants nothing until every lease that may be lost has
-//! expired. Meanwhile holders restore their leases when they renew them.
+//! Redis may lose confirmed writes. The script stores the server's identity beside the data. If the
+//! identity changes, it grants nothing until every lease that may be lost has expired. Meanwhile
+//! holders restore their leases when they renew them.
 //!
 //! | file | contents |
 //! |---|---|

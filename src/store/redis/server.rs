@@ -115,7 +115,7 @@ impl RedisBackend {
         pair.unwrap_or_default().1
     }
 
-    /// Returns the call of `change.lua`, which describes its arguments.
+    /// Returns the `EVAL` command for `change.lua`. The arguments are documented in that file.
     fn script(&self, key: &Key, changes: &[CellChange]) -> Cmd {
         let mut script = cmd("EVAL");
         let options = self.options;
@@ -177,7 +177,7 @@ impl KvBackend for RedisBackend {
         let waits = needed > 0 && changes.iter().any(|change| leases(&change.to));
         let mut commands = vec![self.script(&snapshot.key, changes)];
         if waits {
-            // The answer has to arrive in time, too.
+            // Leave half of the remaining time for the answer to `WAIT` to arrive.
             let limit = CONFIRMED.min((self.dialer.deadline() - clock::now()) / 2);
             commands.push(cmd("WAIT").arg(needed).arg(to_millis(limit).max(1)).clone());
         }
@@ -187,7 +187,7 @@ impl KvBackend for RedisBackend {
             let count: u32 = self.parse(answers.next())?;
             let server = self.dialer.server.to_string();
             if count < needed {
-                // They may follow another primary by now.
+                // The replicas may follow another primary by now.
                 self.open = None;
                 self.dialer.leave();
                 return Err(StoreError::Unavailable(format!(

@@ -52,7 +52,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
         .split_once("no such ")
         .or_else(|| text.split_once(" has no "))
     {
-        // The statement may follow.
+        // SQLite may append " in " and the statement to the name.
         let missing = missing
             .split(" in ")
             .next()

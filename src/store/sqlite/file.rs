@@ -1,9 +1,9 @@
 //! The lock file: whether its locks exclude all of its users, who may open it, and
 //! which of its leases have a living holder.
 //!
-//! SQLite keeps its locks and its latest pages in two files next to the named one,
-//! `-shm` and `-wal`. A process that finds other ones there excludes nobody. So a
-//! file that can be reached without them is refused.
+//! SQLite keeps its locks and its latest pages in two files next to the lock file, `-shm` and
+//! `-wal`. Processes that see different `-shm` and `-wal` files do not exclude each other. So a
+//! lock file that can be reached without them, as through a hard link, is refused.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -30,12 +30,12 @@ const LOG_SPACE: u64 = 1 << 20;
 /// Creates a file that only its owner can open, unless it exists: a reader could block
 /// everybody with a lock. Whoever opens the file next reports any error.
 pub(super) fn create(path: &Path) {
-    // Not by opening it, because closing the descriptor would release the locks of
-    // other threads of this process on the file (fcntl_locking(2)).
+    // Use mknod(2) instead of open(2): closing the descriptor would release the locks that other
+    // threads of this process hold on the file (fcntl_locking(2)).
     mknod(path, SFlag::S_IFREG, Mode::S_IRUSR | Mode::S_IWUSR, 0).ok();
 }
 
-/// Returns what distinguishes a file from every other one, whatever their names.
+/// Returns the device and inode numbers, which identify a file under any of its names.
 pub(super) fn identity(path: &Path) -> io::Result<(u64, u64)> {
     fs::metadata(path).map(|found| (found.dev(), found.ino()))
 }
@@ -50,7 +50,8 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
 /// Returns a stopped process that has one of SQLite's write locks (proc_locks(5)).
 pub(super) fn paused_writer(path: &Path) -> Option<Pid> {
     let index = beside(&fs::canonicalize(path).ok()?, "-shm");
-    // Without the device, for which some file systems give stat(2) another number.
+    // Match only the inode: on some file systems, stat(2) and `/proc/locks` report different device
+    // numbers.
     let inode = format!(":{}", identity(&index).ok()?.1);
     let locks = fs::read_to_string("/proc/locks").ok()?;
     locks.lines().find_map(|line| {
@@ -116,9 +117,9 @@ fn mount(file: &File) -> Option<String> {
     Some(number.trim().to_owned())
 }
 
-/// Returns the name of a file system type (statfs(2), `f_type`) that several hosts
-/// may use at once. Their kernels do not share the memory with SQLite's index of the
-/// log, and often not the locks.
+/// Returns the name of a file system type (statfs(2), `f_type`) that several hosts may use at once.
+/// The hosts do not share the memory that holds SQLite's WAL index, and often do not share file
+/// locks either.
 fn shared_by_hosts(kind: u32) -> Option<&'static str> {
     Some(match kind {
         0x6969 => "NFS",

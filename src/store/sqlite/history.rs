@@ -98,9 +98,9 @@ impl Transaction<'_> {
         let Some(keep) = retention.limit() else {
             return Ok(());
         };
-        // Most releases find nothing, and one column compiles faster than all.
+        // Probe first: most releases find nothing, and `SELECT 1` compiles faster than `SELECT *`.
         let key = entry.grant.key.as_str();
-        // It has no character that needs quoting.
+        // This generated key has no character that needs escaping in SQL.
         let commands = Entry::key_of_commands(&entry.grant.key);
         let before = SQL.ago(keep);
         let probe = format!(
@@ -120,7 +120,7 @@ impl Transaction<'_> {
 
     pub(super) fn known_keys(&self, after: Option<&Key>, limit: usize) -> Result<Vec<Key>> {
         let query = "SELECT DISTINCT lock_key FROM dblock_history WHERE lock_key>:key ORDER BY 1";
-        // A new search jumps over the entries of a key, where the next row would read them.
+        // With the index, one query per key skips that key's entries. A single scan reads them all.
         let step = if self.file.is_indexed { 1 } else { limit };
         let mut keys = Vec::new();
         while keys.len() < limit {

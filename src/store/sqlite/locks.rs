@@ -10,8 +10,9 @@ use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_state_sl
 use crate::store::sql::{self, Columns, Result, into};
 use crate::store::{Page, SWEEP, Swept};
 
-/// More grants than a host can make before the kernel writes the first of them to the disk,
-/// and fewer than the microseconds that a reboot takes: tokens must stay behind the time.
+/// How far the token jumps after a reboot. It is more than the grants that a host can make before
+/// the kernel writes the first of them to the disk. It is less than the microseconds that a reboot
+/// takes, because tokens must stay below the Unix time in microseconds.
 const LOST: u64 = 1 << 20;
 
 /// A row, and the id of its boot.
@@ -43,7 +44,7 @@ impl Transaction<'_> {
         self.change(key, |rows| rule(rows, now))
     }
 
-    /// Does the same without reading the time of day.
+    /// Like `apply`, but without reading the time of day.
     pub(super) fn change<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows) -> T) -> Result<T> {
         let by_slot = |stored: Stored| (stored.0.grant.slot, stored);
         let mut before: BTreeMap<_, _> = self.stored(Some(key))?.into_iter().map(by_slot).collect();
@@ -85,7 +86,7 @@ impl Transaction<'_> {
     /// Reads the rows of all keys, or of one, by key and slot.
     fn stored(&self, key: Option<&Key>) -> Result<Vec<Stored>> {
         let (which, key) = key.map_or(("", ""), |key| ("WHERE lock_key=:key", key.as_str()));
-        // Most keys have no schedule, and one column compiles faster than all.
+        // Probe first: most keys have no schedule, and `SELECT 1` compiles faster than `SELECT *`.
         let probe = format!("SELECT 1 FROM dblock_schedule {which}");
         let has_copy =
             self.file.trusts_copies && !self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty();

@@ -26,7 +26,7 @@ const LOG_ROOM: u64 = 1 << 20;
 /// for some 1000 history entries.
 pub(super) const SPARE: u64 = 256 << 10;
 
-/// Number of empty pages that counts as few.
+/// Empty pages are added when fewer than this many are left.
 const FEW_PAGES: i64 = 16;
 
 /// Largest file of an earlier version, in bytes, that is indexed without `dblock init`.
@@ -99,7 +99,7 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
     if writable {
         let is_small = |size| size <= QUICK_TO_INDEX && log.has_room(size + 8 * SPARE);
         if !is_indexed && fs::metadata(&real).is_ok_and(|file| is_small(file.len())) {
-            // Locks do without it.
+            // Ignore a failure: locks work without the index.
             is_indexed = schema::index(&mut connection).is_ok();
         }
         keep_empty_pages(&connection, &log).map_err(in_file)?;
@@ -133,8 +133,8 @@ fn create_directory(path: &Path) -> Result<(), StoreError> {
 }
 
 fn connect(path: &Path, timeout: Duration) -> rusqlite::Result<Connection> {
-    // Some names mean other things to SQLite than files, which would exclude nobody.
-    // A name with a directory in front is always a file.
+    // SQLite does not treat names such as `:memory:` as files, and locks there would exclude
+    // nobody. A name with a directory in front is always a file.
     let named = Path::new(".").join(path);
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
         | OpenFlags::SQLITE_OPEN_CREATE
@@ -158,8 +158,8 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
         return Err(StoreError::Denied(format!("the lock file {shown} {why}")));
     }
     let identity = file::identity(path).map_err(replaced)?;
-    // SQLite compares the name with the open file, so this is the identity of the
-    // open file.
+    // `HasMoved` checks that the path still names the file that SQLite has open. If so, `identity`
+    // belongs to the open file.
     let mut moved = 0;
     connection
         .file_control(DEFAULT_NAME, FileControl::HasMoved(&mut moved))
@@ -175,9 +175,9 @@ fn set_up(connection: &Connection) -> rusqlite::Result<()> {
     connection.pragma_update(None, "journal_mode", "WAL")?;
     // Only some commits must outlive a crash of the host: `Transaction::must_sync`.
     connection.pragma_update(None, "synchronous", "NORMAL")?;
-    // Every process is the last one for a moment. Emptying the log each time would
-    // take as long as everything else. A short log keeps the next opening fast
-    // instead.
+    // By default the last connection checkpoints the log when it closes, and each dblock process
+    // tends to be the last. That would take as long as all its other work. Instead, keep the log
+    // short, so that the next process opens the file quickly.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     let pages = if file::size_limit() < LOG_ROOM {
         1

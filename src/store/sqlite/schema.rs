@@ -16,7 +16,7 @@ const VERSION: i64 = 1;
 #[derive(Clone, Copy, Debug)]
 struct Definition {
     name: &'static str,
-    /// Each with its type. New columns need a default.
+    /// The name and type of each column. New columns need a default.
     columns: &'static [(&'static str, &'static str)],
     /// The rest of the statement that creates the table, after the columns.
     rest: &'static str,
@@ -199,9 +199,9 @@ pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Optio
     }))
 }
 
-/// Returns whether to trust a schedule that only [`SCHEDULE_COPY`] has: not once the
-/// second release has used the file, whose `retire` leaves the copy behind. That release is
-/// the only one that adds a column to [`COUNTER`].
+/// Returns whether to trust a schedule that only [`SCHEDULE_COPY`] has. The copy may be stale once
+/// the second release has used the file, because its `retire` leaves the copy behind. That release
+/// is the only one that adds a column to [`COUNTER`].
 pub(super) fn trusts_copies(connection: &Connection) -> rusqlite::Result<bool> {
     Ok(connection.table_exists(None, SCHEDULE_COPY.name)?
         && !connection.column_exists(None, COUNTER.name, "boot_id")?)
@@ -230,7 +230,7 @@ pub(super) fn refusal(connection: &Connection, complete: bool) -> rusqlite::Resu
 /// Creates the tables and columns that a file lacks, and returns whether there were
 /// any.
 pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initialized> {
-    // Another process may be doing the same. The write lock decides.
+    // Another process may be creating them too. The write lock serialises the two.
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     // Only a query makes SQLite notice that its copy of the schema is out of date.
     transaction.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))?;

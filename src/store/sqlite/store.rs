@@ -79,7 +79,7 @@ impl SqliteStore {
         work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
     ) -> Result<T> {
         if self.is_replaced() {
-            // The rows in it exclude nobody, because others now use another file.
+            // The rows in the open file exclude nobody, because other processes use the new file.
             (self.open, self.watch) = (None, None);
         }
         // After any error, the next call starts with a new connection.
@@ -179,7 +179,7 @@ impl Locks for SqliteStore {
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         if let Some(row) = self.rescue(grant) {
-            // Unless somebody has been granted the slot in the new file.
+            // Restore the row, unless somebody has been granted the slot in the new file.
             self.transact(Immediate, |tx| {
                 tx.change(&grant.key, |rows| {
                     rows.entry(grant.slot).or_insert(row);
@@ -204,11 +204,11 @@ impl Locks for SqliteStore {
         let (released, is_full) = self.locked((Released::NotHeld, false), |tx| {
             let mut is_full = false;
             if let Some(entry) = entry.filter(|_| history) {
-                // A lack of room must not keep the key closed.
+                // A full disk must not prevent the release.
                 if tx.has_room_for_entry()? {
                     tx.record_release(entry, retention)?;
                 } else {
-                    // Otherwise the cause is `ulimit -f`, which the user has asked for.
+                    // If the disk has space, the cause is the user's own `ulimit -f`.
                     is_full = tx.file.log.free_space() < SPARE;
                 }
             }
@@ -526,7 +526,7 @@ mod tests {
                        granted_at = granted_at + 7000, expire_at = expire_at + 7000";
         let other = rusqlite::Connection::open(&path).expect("it is there");
         other.execute_batch(earlier).expect("an update");
-        // The mark of its holder went with the kernel that had it.
+        // Closing the file drops the holder's mark, as a reboot would.
         store.open = None;
         let rows = store.holders(None).expect("rows");
         assert_eq!(rows[0].state, State::Expired);

@@ -36,7 +36,7 @@ pub(super) struct Transaction<'a> {
     began: Tick,
     /// When the call got the lock, on the clock that leases use.
     pub(super) clock: i64,
-    /// The same by the time of day, read only if something needs it: renewals do not.
+    /// When the call got the lock, as a time of day. Read lazily, because renewals do not need it.
     day: OnceCell<i64>,
     /// Whether the commit has to be on the disk before the call returns, because a reboot
     /// must not undo it. No lease outlives a reboot.

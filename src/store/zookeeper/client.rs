@@ -14,18 +14,18 @@ use crate::system::clock::{self, Tick};
 /// The time limit for closing a session.
 const FAREWELL: Duration = Duration::from_millis(100);
 
-/// A session. It begins with its first request, outlives its connections, and takes its
-/// ephemeral nodes with it.
+/// A session. It begins with its first request and outlives its connections. When it ends, the
+/// server deletes its ephemeral nodes.
 #[derive(Default)]
 pub(super) struct ZkSession {
-    /// The requested length. The server has limits.
+    /// The requested session timeout, which the server clamps to its own limits.
     pub(super) asked: Duration,
     known: Option<Welcome>,
     open: Option<ZkConnection>,
     /// The lease whose node it owns: the path of the cell, and the cell's version when that node
     /// was last known to exist.
     pub(super) lease: Option<(String, u64)>,
-    /// Whether the server has forgotten it since a key was last read.
+    /// Whether the server has forgotten the session since a key was last read.
     pub(super) was_lost: bool,
 }
 
@@ -37,7 +37,7 @@ impl fmt::Debug for ZkSession {
 }
 
 impl ZkSession {
-    /// Returns the length that the server has granted.
+    /// Returns the session timeout that the server has granted.
     pub(super) fn length(&self) -> Duration {
         millis(self.known.as_ref().map_or(0, |known| known.timeout.into()))
     }
@@ -49,8 +49,8 @@ impl ZkSession {
         self.was_lost = true;
     }
 
-    /// Connects if necessary, and resumes the session unless it has expired. All sessions follow
-    /// the dialer's host, because a lease has no time to wait twice for one that hangs.
+    /// Connects if necessary, and resumes the session unless it has expired. All sessions use the
+    /// dialer's current host, because a lease has no time to wait twice for a host that hangs.
     pub(super) fn connect(&mut self, dialer: &mut Dialer, root: &str) -> Result<()> {
         let is_gone =
             |open: &mut ZkConnection| open.host != dialer.host() || open.stream.is_closed();
@@ -88,7 +88,8 @@ impl ZkSession {
         let failed = |was_sent| move |error| error::at_login(dial.server, &error, was_sent);
         let timeout = i32::try_from(self.asked.as_millis()).unwrap_or(i32::MAX);
         let mut hello = wire::hello(timeout, known);
-        // ZooKeeper refuses no password, and the nodes may still belong to the previous one.
+        // Send the previous login too: ZooKeeper accepts any password, and the nodes' ACLs may
+        // still require the previous password.
         let previous = dial.server.as_last_accepted();
         let mut logins = Vec::from_iter(dial.server.login().into_iter().chain(previous.login()));
         logins.dedup();
@@ -154,7 +155,7 @@ impl Drop for ZkSession {
             && let Some(open) = &mut self.open
         {
             open.stream.set_deadline(clock::now() + FAREWELL);
-            // Otherwise the server ends it later.
+            // If this fails, the session expires on the server later.
             open.send(&wire::close()).ok();
         }
     }
@@ -201,8 +202,8 @@ impl ZkConnection {
         }
     }
 
-    /// Reads the first packet, which is short. Another service's greeting looks like the
-    /// length of a long one, whose rest would never come.
+    /// Reads the first packet, which is short. Rejects a large length at once: another service's
+    /// greeting parses as the length of a long packet, whose rest would never come.
     fn welcome(&mut self) -> io::Result<Welcome> {
         self.receive()?;
         if self.read.iter().take(3).any(|byte| *byte != 0) {

@@ -8,7 +8,7 @@ use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, Url
 use crate::url::UrlParts;
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    // Only the server knows its longest lease.
+    // No TTL limit is set here, because only the server knows its `maxSessionTimeout`.
     capabilities: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
         ..Capabilities::everything(&["ZooKeeper"])
@@ -25,7 +25,7 @@ const URL: UrlSyntax = UrlSyntax {
 
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     match rest.strip_prefix("//").map(UrlParts::of) {
-        // Unlike a database, the path has several parts.
+        // Unlike a database name, the path may contain slashes, so escape them for the parser.
         Some(parts) if parts.relative_path().contains('/') => {
             let path = parts.relative_path().replace('/', "%2F");
             URL.read(&format!("//{}/{path}?{}", parts.authority, parts.query))

@@ -80,7 +80,7 @@ pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Fa
             "{server} does not answer with TLS: name its secureClientPort, or raise \
              maxClientCnxns if this host has that many connections"
         )),
-        // The server gives no reason, and has several.
+        // The server closes connections for several reasons, and does not say which.
         None if is_closed => Transient(format!(
             "{server} closes connections without an answer: check the port (a secureClientPort \
              needs ssl-mode=verify-identity), that more than half of the servers run, and \

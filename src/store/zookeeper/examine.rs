@@ -13,7 +13,7 @@ pub(super) fn findings(config: Option<String>, longest: Duration) -> Vec<Finding
     ensemble.into_iter().chain([sessions(longest)]).collect()
 }
 
-/// Counts the servers that vote. One without an ensemble lists none.
+/// Counts the servers that vote. A standalone server lists none, and counts as one.
 fn voters(config: &str) -> usize {
     let votes = |line: &&str| line.starts_with("server.") && !line.contains(":observer");
     config.lines().filter(votes).count().max(1)

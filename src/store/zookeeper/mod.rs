@@ -11,9 +11,9 @@
 //! /dblock/1f/nightly@waiter:UUID   ephemeral
 //! ```
 //!
-//! Each change is one transaction, which also changes the node above the cells and expects
-//! the version of it that was read before. These nodes are never deleted, so that no version
-//! repeats.
+//! Each change is one transaction. It also writes the cells' parent, the *group* node, and fails if
+//! the group's version has changed since it was read. Group nodes are never deleted, so that no
+//! version repeats.
 //!
 //! | file | contents |
 //! |---|---|

@@ -30,7 +30,7 @@ pub(super) fn group(root: &str, key: &Key) -> String {
     format!("{root}{BASE}/{number:02x}")
 }
 
-/// Returns the paths of all such nodes.
+/// Returns the paths of all group nodes, the parents of the cells.
 pub(super) fn groups(root: &str) -> Vec<String> {
     let groups = (0..GROUPS).map(|number| format!("{root}{BASE}/{number:02x}"));
     groups.collect()

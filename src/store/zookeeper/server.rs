@@ -15,7 +15,7 @@ use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
 
-/// The length of sessions that keep nothing for long.
+/// The timeout of sessions that own no long-lived node.
 const SHORT: Duration = Duration::from_secs(10);
 /// The longest session that the protocol can request.
 const LONGEST: Duration = Duration::from_millis(i32::MAX as u64);
@@ -93,7 +93,7 @@ impl ZooKeeperBackend {
         if session.lease.is_some() {
             self.holding = Some(session);
         } else {
-            // An existing one may own waiters.
+            // Keep an existing general session, because it may own waiters' nodes.
             self.general.get_or_insert(session);
         }
         answer
@@ -138,7 +138,8 @@ impl ZooKeeperBackend {
         Ok(keys)
     }
 
-    /// Reads cells. A key whose cells have just gone still counts, or a list would seem to end.
+    /// Reads cells. A key whose cells were just deleted gets an empty snapshot, because a short
+    /// page would look like the end of the list.
     fn read_cells(&mut self, keys: NodesByKey) -> Result<Vec<Snapshot>> {
         let nodes = keys.values().flatten();
         let mut requests: Vec<_> = nodes.map(|(path, _)| Op::Get(path.clone())).collect();
@@ -189,8 +190,8 @@ impl ZooKeeperBackend {
         })
     }
 
-    /// Creates a node. Those above it are only touched if they do not exist, because the
-    /// user may have no rights there.
+    /// Creates a node. Its ancestors are touched only if they are missing, because the user may
+    /// have no rights on them.
     fn create(&mut self, path: &str) -> Result<()> {
         let create = || Op::Create(path.to_owned(), String::new(), CreateMode::Persistent);
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
@@ -200,9 +201,8 @@ impl ZooKeeperBackend {
         Ok(())
     }
 
-    /// Makes all changes if no other client has changed the key's group since it was read.
-    /// Returns the
-    /// group afterwards.
+    /// Makes all changes if no other client has changed the key's group since it was read. Returns
+    /// the group node's new metadata.
     fn commit(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Option<NodeStat>> {
         let dialer = &mut self.dialer;
         let root = &self.root;
@@ -211,7 +211,7 @@ impl ZooKeeperBackend {
         let Some(Ok(version)) = snapshot.revision.map(i32::try_from) else {
             return self.create(&group).map(|()| None);
         };
-        // Only a session that has not expired has a length, and a lease.
+        // Connect first: the session's timeout and lease are valid only if it has not expired.
         session.connect(dialer, root)?;
         if changes.iter().filter_map(lease).max() > Some(session.length()) {
             return Err(error::too_short(&dialer.server, session.length()));
@@ -258,14 +258,14 @@ impl KvBackend for ZooKeeperBackend {
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
         let path = |change: &CellChange| nodes::path(&self.root, &snapshot.key, &change.name);
         let paths: Vec<String> = changes.iter().map(path).collect();
-        // This server is never closed, so it never restores a lost lease.
+        // A ZooKeeper snapshot is never `closed`, so a lost lease is never restored.
         let restores = changes
             .iter()
             .any(|one| matches!(one.to, Mutation::Restored(..)));
         self.within(&paths, changes.iter().filter_map(lease).max(), |cells| {
             cells.session.connect(&mut cells.dialer, &cells.root)?;
-            // The server may have lost its data with the session. Then it uses the same versions
-            // again, and the lock of another holder would fit the changes.
+            // A server that has lost the session may have lost its data too. It then reuses version
+            // numbers, so another holder's lock could match the expected version.
             if mem::take(&mut cells.session.was_lost) || changes.is_empty() || restores {
                 return Ok((false, cells.read(&snapshot.key)?));
             }

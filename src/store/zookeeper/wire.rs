@@ -22,7 +22,8 @@ pub(super) enum Op {
     Get(String),
     /// Lists the names of a node's children.
     Children(String),
-    /// Does the same, and reports when a child comes or goes, or the node itself is deleted.
+    /// Like `Children`, and sets a watch that fires when a child is created or deleted, or the node
+    /// itself is deleted.
     Watch(String),
     /// Brings a follower up to date.
     Sync(String),
@@ -201,7 +202,7 @@ impl<'a> Decoder<'a> {
         self.take(8)?.try_into().ok().map(i64::from_be_bytes)
     }
 
-    /// Reads bytes. There may be none, which has the length -1.
+    /// Reads a length-prefixed buffer. The length -1 means null, which is read as empty.
     fn bytes(&mut self) -> Option<&'a [u8]> {
         let length = self.int()?;
         self.take(usize::try_from(length).unwrap_or(0))
@@ -219,7 +220,7 @@ impl<'a> Decoder<'a> {
             created_at: stat.long()?,
             changed_at: stat.long()?,
             version: stat.int()?,
-            // After the versions of its children and rights, its owner and its length.
+            // Skip `cversion`, `aversion`, `ephemeralOwner` and `dataLength`.
             children: stat.take(4 + 4 + 8 + 4).and(stat.int())?,
         })
     }
