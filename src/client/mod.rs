@@ -371,9 +371,9 @@ impl Lock {
         self
     }
 
-    /// Asks for a shared lock: up to 1000 of them can hold the key at once, but none beside a lock
-    /// without this option. Such a lock that waits keeps new shared ones out. It cannot be combined
-    /// with [`Lock::slots`].
+    /// Requests a shared lock: up to 1000 shared locks can hold the key at once, but never together
+    /// with a non-shared lock. A waiting non-shared lock keeps new shared locks out. This option
+    /// cannot be combined with [`Lock::slots`].
     pub fn shared(mut self) -> Self {
         self.is_shared = true;
         self

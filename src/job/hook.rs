@@ -1,5 +1,5 @@
-//! A shell command that dblock runs for the user, with a time limit: `--on-failure` and its kind,
-//! and the `--command` of `alert`.
+//! A shell command that dblock runs for the user, with a time limit: `--on-failure` and similar
+//! options, and the `--command` of `alert`.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -39,7 +39,8 @@ pub(crate) enum HookError {
 }
 
 impl RunningHook {
-    /// Starts a shell command without input, without the `hidden` variables, and with these others.
+    /// Starts a shell command without input. Removes `hidden` from its environment, and adds
+    /// `variables`.
     pub(crate) fn start(
         command: &OsStr,
         hidden: &[&str],
@@ -48,7 +49,7 @@ impl RunningHook {
         Self::start_with(Stdio::null(), None, LIMIT, command, hidden, variables)
     }
 
-    /// Does the same with this input and this time limit, and perhaps with a file for its output.
+    /// Like `start`, but with the given input and time limit, and an optional file for the output.
     pub(crate) fn start_with(
         input: Stdio,
         output: Option<&File>,
@@ -87,7 +88,7 @@ impl RunningHook {
         })
     }
 
-    /// Does the same with the caller's way to `pause`. If that returns a signal, the hook is killed.
+    /// Like `wait`, but sleeps by calling `pause`. If `pause` returns a signal, the hook is killed.
     pub(crate) fn wait_with(
         self,
         mut pause: impl FnMut(Duration) -> io::Result<Option<Sig>>,

@@ -97,12 +97,12 @@ impl Accepted {
         Self(bits)
     }
 
-    /// Returns whether the job ended with 0 or with one of them.
+    /// Returns whether the job ended with 0 or with an accepted status.
     pub(crate) fn is_success(self, outcome: &Outcome) -> bool {
         *outcome == Outcome::Ended(Ended::Exited(0)) || self.contains(outcome)
     }
 
-    /// Returns whether the job ended by itself with one of them.
+    /// Returns whether the job ended by itself with an accepted non-zero status.
     pub(crate) fn contains(self, outcome: &Outcome) -> bool {
         matches!(*outcome, Outcome::Ended(Ended::Exited(status @ 1..)) if self.0[usize::from(status / 128)] >> (status % 128) & 1 == 1)
     }

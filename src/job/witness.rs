@@ -166,7 +166,7 @@ fn close_all_but(kept: RawFd) {
     for (first, last) in [(0, kept - 1), (kept + 1, RawFd::MAX)] {
         // SAFETY: this process ends by _exit, so that no owner closes them again.
         unsafe {
-            // Kernels before 5.9 do not support this.
+            // Kernels before 5.9 do not have close_range(2).
             if libc::syscall(libc::SYS_close_range, first, last, 0) != 0 {
                 for descriptor in first..=last.min(1023) {
                     libc::close(descriptor);

@@ -29,7 +29,7 @@ pub(crate) enum Call {
     CheckMark(Box<MarkCheck>),
     /// Extend the lease.
     Renew(Grant, Ttl),
-    /// Read the lease's row by this deadline, if that takes no login.
+    /// Read the lease's row by this deadline, unless that requires a login.
     Peek(Grant, Tick),
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
@@ -48,7 +48,7 @@ pub(crate) enum Call {
     Skip(Skip),
     /// Remove what attempts with an unknown outcome may have left.
     Forget(Key, Vec<Owner>),
-    /// Let the next call send a password again that was refused.
+    /// Let the next call retry a password that was refused.
     ForgetRefusals,
 }
 
@@ -132,8 +132,8 @@ impl Call {
     }
 }
 
-/// Returns the mark that makes a run needless. A server of a quorum may have missed the latest
-/// one, so the highest counts.
+/// Returns the mark that makes a run needless. One server in a quorum may have missed the latest
+/// mark, so the highest mark wins.
 fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
     let answers = store::amend(store, &check.key, |rows, now| check.apply(rows, now))?;
     let highest = answers.into_iter().flatten().max_by_key(|mark| mark.kind);
@@ -153,12 +153,13 @@ fn finish_scheduled(
     }
     let mut noted = store.note_run(entry, due);
     if let Err(StoreError::Denied(_)) = noted {
-        // If the login was refused, the release might get in a moment later, and the note be lost.
+        // If the login was refused, the release might log in successfully a moment later, and the
+        // run would go unrecorded.
         store.holders(Some(&entry.grant.key))?;
         noted = store.note_run(entry, due);
     }
     match noted {
-        // The next holder must find the note, unless it can never be written.
+        // The next holder must find the run's record, unless the record can never be written.
         Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
             release(store, &entry.grant, end, Some(entry))
         }
@@ -184,8 +185,8 @@ fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
     release(store, &entry.grant, end, Some(entry))
 }
 
-/// Releases a lease. If a proxy sends the release twice, the answer belongs to the duplicate. A
-/// row that the first one closed distinguishes this from a removed lease.
+/// Releases a lease. If a proxy sends the release twice, the answer belongs to the duplicate. If
+/// the grant's row still exists, the first release closed it, and the lease was not removed.
 fn release(
     store: &mut dyn Store,
     grant: &Grant,

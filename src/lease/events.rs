@@ -205,7 +205,8 @@ impl Events {
             if readable {
                 happened.push(Incoming::Readable);
             }
-            // Reset before the channel is read, so that an answer sent in between wakes it again.
+            // Reset the waker before reading the channel, so that an answer sent in between causes
+            // another wake-up.
             self.waker.read().ok();
             happened.extend(self.answers.try_iter().map(Incoming::Answer));
             if expired {

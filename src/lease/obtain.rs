@@ -84,7 +84,7 @@ pub(crate) trait AcquireObserver {
         None
     }
 
-    /// Returns whether it shows the place in the queue as soon as the wait begins.
+    /// Returns whether the observer shows the place in the queue as soon as the wait begins.
     fn needs_place_at_once(&self) -> bool {
         false
     }

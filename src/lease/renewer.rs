@@ -18,8 +18,8 @@ pub(crate) struct Tenure {
     pub waited: Duration,
 }
 
-/// What the calls of a lease need to know. It does not own the [`HeldLease`], which the library
-/// shares between threads.
+/// The data needed to build a lease's store calls. Does not own the [`HeldLease`], which the
+/// library shares between threads.
 #[derive(Debug)]
 pub(crate) struct Renewer {
     grant: Grant,

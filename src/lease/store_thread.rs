@@ -12,7 +12,7 @@ use crate::lease::call::{Answer, Call, Reply};
 use crate::store::{Canceller, Store};
 use crate::system::clock;
 
-/// How long a store waits for another call before it rests.
+/// How long the thread waits for another call before it calls `Store::rest`.
 const REST_AFTER: Duration = Duration::from_millis(30);
 
 /// When a store first connects.

@@ -58,7 +58,8 @@ impl Timeline {
     const MARGIN_MIN: Duration = Duration::from_millis(100);
     /// The longest TTL whose renewals alone show a revocation within 15 s.
     const TTL_WITHOUT_PEEKS: Duration = Duration::from_secs(45);
-    /// With these two, a longer lease hears from the store at least every 14 s.
+    /// Together, `PEEK_INTERVAL` and `PEEK_TIME_MIN` make a lease with a longer TTL check its row
+    /// at least every 14 s.
     const PEEK_INTERVAL: Duration = Duration::from_secs(10);
     const PEEK_TIME_MIN: Duration = Duration::from_secs(4);
     /// Longest default grace period.
@@ -86,8 +87,8 @@ impl Timeline {
         Ok(Self { ttl, grace, margin })
     }
 
-    /// Like [`Timeline::new`], but a `kill_after` that does not fit gives way to the default. The
-    /// longest one that fits would leave hardly any time to outlast an outage.
+    /// Like [`Timeline::new`], but falls back to the default if `kill_after` does not fit. The
+    /// longest grace period that fits would leave hardly any time to survive an outage.
     pub(crate) fn fitting(ttl: Ttl, kill_after: Option<Duration>) -> Self {
         Self::new(ttl, kill_after).unwrap_or_else(|_| Self::usual(ttl))
     }
@@ -116,8 +117,8 @@ impl Timeline {
         sent + (third - (third / 10).mul_f64(f64::from(rng) / f64::from(MILLI)))
     }
 
-    /// Returns when to read the row for a revocation, if it was last seen at `seen`. A short lease is
-    /// renewed often enough, and so is any whose renewal is near.
+    /// Returns when to read the row for a revocation, if it was last seen at `seen`. Returns `None`
+    /// if a renewal comes soon enough: the TTL is short, or the next renewal is near.
     pub(crate) fn peek_at(&self, seen: Tick, renew_at: Tick) -> Option<Tick> {
         let moment = seen + Self::PEEK_INTERVAL;
         let is_needed =
@@ -125,7 +126,7 @@ impl Timeline {
         is_needed.then_some(moment)
     }
 
-    /// Returns when such a read is given up, so that the store is free for the renewal.
+    /// Returns when a peek times out, so that the store is free for the renewal.
     pub(crate) fn peek_deadline(&self, renew_at: Tick, now: Tick) -> Tick {
         now + self.call_limit().min((renew_at - now) * 3 / 4)
     }

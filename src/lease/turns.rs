@@ -1,8 +1,8 @@
 //! Makes the scheduled starts of one host take turns at the store.
 //!
 //! At midnight every job of every host starts in the same second, and each needs a connection. So a
-//! start takes a turn for its first calls, and again for those after each pause. A holder of a lease
-//! never waits for one.
+//! start takes a turn for its first calls, and again for the calls after each pause. A holder of a
+//! lease never waits for a turn.
 //!
 //! A `password-command` may take seconds, and needs no connection. So it runs before the turn.
 
@@ -21,7 +21,7 @@ use crate::system::turnstile::Turnstile;
 /// The longest wait for a turn.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// How often a waiter looks at the places that it does not watch.
+/// How often a waiter polls the turnstile's places that it does not watch.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 /// How long a turn covers a call that may log in, and then sleep in the key's queue.
@@ -36,7 +36,7 @@ pub(crate) fn turnstile_name(store: &dyn Endpoint) -> String {
 #[derive(Debug)]
 pub(crate) struct Turns {
     turnstile: Turnstile,
-    /// When the start began. Its wait for a turn counts like any other.
+    /// When this start was invoked. Waiting for a turn counts as part of its total wait.
     pub(super) started: Tick,
     /// Whether the current turn has had a call, and so a connection.
     has_called: bool,
@@ -57,7 +57,7 @@ impl Turns {
         }
     }
 
-    /// Takes a turn if that needs no waiting, and returns whether it has.
+    /// Takes a turn if that needs no waiting, and returns whether it succeeded.
     pub(crate) fn try_take(&mut self) -> bool {
         self.password_command.is_none() && self.turnstile.try_enter(clock::now())
     }
@@ -80,7 +80,8 @@ impl Turns {
                 return Ok(Some(sig));
             }
         }
-        // Both waits together have to leave time for the calls.
+        // The wait for a turn and the other hosts' head start must together leave time for the
+        // calls.
         let slack = due.slack().saturating_sub(due.head_start_of_others() / 2);
         let give_up = clock::now() + WAIT_MAX.min(slack);
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {

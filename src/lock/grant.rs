@@ -49,7 +49,7 @@ impl Owner {
         Self(id.to_string())
     }
 
-    /// Returns this id for a run with `--timeout`.
+    /// Returns this id with the run's `--timeout` encoded in it.
     pub(crate) fn with_time_limit(&self, limit: TimeLimit) -> Self {
         let mut bytes = self.bytes().unwrap_or_default();
         bytes[TIME_LIMIT] = limit.to_byte();
@@ -64,8 +64,9 @@ impl Owner {
         TimeLimit::from_byte(self.bytes()?[TIME_LIMIT])
     }
 
-    /// Returns this id with the first digits of the two innermost of some enclosing leases in
-    /// front. A waiter's id thus shows which leases wait with it, without an extra column.
+    /// Returns this id with its first digits replaced by the id prefixes of the two innermost
+    /// leases in `outers`. A waiter's id thus shows which leases enclose the waiter, without an
+    /// extra column.
     pub(crate) fn inside(&self, outers: &[Self]) -> Self {
         let mut bytes = self.bytes().unwrap_or_default();
         let outers = outers.iter().rev().filter_map(Self::bytes);

@@ -183,12 +183,12 @@ impl Entry {
     /// format: other words would turn past successes into failures.
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
 
-    /// The `reason` of the entry that `dblock retire` adds. It is a stored format as well.
+    /// The `reason` of the entry that `dblock retire` adds. It is a stored format.
     pub(crate) const RETIRED: &str = "retired";
 
-    /// How the `reason` of the entry that `dblock resolve` adds begins. That too is a stored format.
+    /// The prefix of the `reason` in the entry that `dblock resolve` adds. It is a stored format.
     const RESOLVED: &str = "resolved: ";
-    /// How the keys of [`Self::key_of_commands`] begin.
+    /// The prefix of the keys that [`Self::key_of_commands`] returns.
     const COMMANDS: &str = "dblock-commands-";
 
     /// Returns the entry that `dblock retire` adds.
@@ -201,8 +201,8 @@ impl Entry {
         Self::end_of_failures(last_run, by, &format!("{}{why}", Self::RESOLVED))
     }
 
-    /// Returns an entry that closes a series of failures. To every version it is a run that a
-    /// program has released, which is neither a success nor a failure.
+    /// Returns an entry that closes a series of failures. Every version of dblock reads it as a run
+    /// that a program has released, which is neither a success nor a failure.
     fn end_of_failures(last_run: &Grant, by: Claimant, reason: &str) -> Self {
         let grant = Grant {
             owner: Owner::generate(),
@@ -230,8 +230,9 @@ impl Entry {
         }
     }
 
-    /// Returns the key under which the commands on a key are recorded. Every version judges a job by the
-    /// last entries of its own key, and a few deployments would push its runs out of those.
+    /// Returns the separate key under which operators' commands on `key` are recorded. Every
+    /// version of dblock judges a job by the latest entries of the job's key, where the commands of
+    /// a few deployments would crowd out the runs.
     pub(crate) fn key_of_commands(key: &Key) -> Key {
         let checksum = crc32fast::hash(key.as_str().as_bytes());
         Key::from_store(format!("{}{checksum:08x}", Self::COMMANDS))
@@ -246,14 +247,14 @@ impl Entry {
         self.kind == Kind::Block && Self::is_key_of_commands(&self.grant.key)
     }
 
-    /// Turns a stored entry of [`Self::of_command`] into one of the key that it is about.
+    /// Moves a stored entry of [`Self::of_command`] back to the key that the command acted on.
     pub(crate) fn move_to_own_key(&mut self) {
         if self.is_stored_command() {
             self.grant.key = Key::from_store(std::mem::take(&mut self.claimant.command));
         }
     }
 
-    /// Returns whether it records a command of an operator, and not a lease.
+    /// Returns whether the entry records an operator's command instead of a lease.
     pub(crate) fn is_by_operator(&self) -> bool {
         self.kind == Kind::Block || self.is_retirement() || self.why_resolved().is_some()
     }
@@ -262,7 +263,7 @@ impl Entry {
         self.ending == Ending::Released && self.reason.as_deref() == Some(Self::RETIRED)
     }
 
-    /// Returns why a person has resolved the key, if this entry says that one has.
+    /// Returns the operator's reason, if `dblock resolve` added this entry.
     pub(crate) fn why_resolved(&self) -> Option<&str> {
         let reason = self.reason.as_deref()?.strip_prefix(Self::RESOLVED)?;
         (self.ending == Ending::Released).then_some(reason)
@@ -275,17 +276,17 @@ impl Entry {
             && (self.status == Some(0) || self.reason.as_deref() == Some(Self::ACCEPTED))
     }
 
-    /// Returns whether it is neither a success nor a release by hand.
+    /// Returns whether the entry is neither a success nor a release by hand.
     pub(crate) fn failed(&self) -> bool {
         !self.succeeded() && self.ending != Ending::Released
     }
 
-    /// Returns [`Self::acquired_at`] with the type of its clock.
+    /// Returns [`Self::acquired_at`] as a `StoreTime`.
     pub(crate) fn grant_time(&self) -> Option<StoreTime> {
         self.acquired_at.map(StoreTime::from_unix_millis)
     }
 
-    /// Returns [`Self::ended_at`] with the type of its clock.
+    /// Returns [`Self::ended_at`] as a `StoreTime`.
     pub(crate) fn end_time(&self) -> Option<StoreTime> {
         self.ended_at.map(StoreTime::from_unix_millis)
     }
@@ -433,7 +434,7 @@ pub struct Skips {
     pub hour: i64,
     /// The reason the key was busy.
     pub cause: Cause,
-    /// The largest token that they found.
+    /// The largest token that the skipped attempts found.
     pub token: Token,
     /// Number of attempts.
     pub count: u64,
@@ -472,7 +473,7 @@ impl Skips {
         self
     }
 
-    /// Returns [`Self::last_at`] with the type of its clock.
+    /// Returns [`Self::last_at`] as a `StoreTime`.
     pub(crate) fn last_time(&self) -> StoreTime {
         StoreTime::from_unix_millis(self.last_at)
     }

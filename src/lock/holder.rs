@@ -82,7 +82,7 @@ impl Holder {
         self.state == State::Blocked && self.remaining > Duration::from_secs(100 * 366 * 86_400)
     }
 
-    /// Returns whether this is a block that a person has given an end.
+    /// Returns whether this is an operator's block with an end time.
     pub(crate) fn is_maintenance(&self) -> bool {
         self.state == State::Blocked && !self.has_no_end() && !self.is_settling()
     }
@@ -103,7 +103,7 @@ impl Holder {
         self.state == State::Held && self.kind == Kind::Run && self.silent() <= self.ttl * 2 / 3
     }
 
-    /// Returns [`Self::acquired_at`] with the type of its clock.
+    /// Returns [`Self::acquired_at`] as a `StoreTime`.
     pub(crate) fn grant_time(&self) -> Option<StoreTime> {
         self.acquired_at.map(StoreTime::from_unix_millis)
     }
@@ -183,11 +183,10 @@ pub enum State {
     Revoked,
     /// The lease has expired and nobody has taken it over.
     Expired,
-    /// Nobody holds it, but [`at_least`](Terms::at_least) or
+    /// Nobody holds the slot, but [`at_least`](Terms::at_least) or
     /// [`lock_delay`](Terms::lock_delay) keeps it closed.
     Closing,
-    /// Nobody holds it, but it is closed to requests with
-    /// [`once_per`](Terms::once_per).
+    /// Nobody holds the slot, but it is closed to requests with [`once_per`](Terms::once_per).
     Done,
     /// An operator has blocked the key.
     Blocked,

@@ -19,7 +19,7 @@ pub struct Now {
 }
 
 impl Now {
-    /// Returns [`Self::day`] with the type of its clock.
+    /// Returns [`Self::day`] as a `StoreTime`.
     pub(crate) fn store_time(self) -> StoreTime {
         StoreTime::from_unix_millis(self.day)
     }
@@ -194,7 +194,7 @@ impl Row {
         }
     }
 
-    /// Returns [`Self::acquired_at`] with the type of its clock.
+    /// Returns [`Self::acquired_at`] as a `StoreTime`.
     pub(crate) fn grant_time(&self) -> Option<StoreTime> {
         self.acquired_at.map(StoreTime::from_unix_millis)
     }

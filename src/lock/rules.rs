@@ -209,7 +209,7 @@ mod tests {
         );
     }
 
-    /// A contested grant must be released before it is used.
+    /// A contested grant must be released unused.
     #[test]
     fn all_who_share_a_key_agree_on_the_number_of_slots() {
         check(

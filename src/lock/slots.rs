@@ -20,8 +20,8 @@ pub(crate) const ONCE_SLOT: u16 = JOURNAL_SLOT - 1;
 /// The slot of the row that remembers the highest `--order`.
 pub(crate) const ORDER_SLOT: u16 = JOURNAL_SLOT - 2;
 
-/// The slots of further records of a scheduled job. They lie below those of shared holders,
-/// because version 0.2.1 takes only that range for state, and so leaves them alone.
+/// The slots of a scheduled job's other records. They lie below the slots of shared holders,
+/// because version 0.2.1 treats only that lower range as state, and so leaves these rows alone.
 pub(crate) const ORIGINS_SLOT: u16 = SHARED_SLOTS.start - 1;
 pub(crate) const COVERAGE_SLOT: u16 = SHARED_SLOTS.start - 2;
 pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
@@ -42,7 +42,8 @@ struct Record {
     of_schedule: bool,
     /// Whether `dblock retire` removes the record.
     retired: bool,
-    /// The record's place among the writes of one change. With one order, writers cannot deadlock.
+    /// The record's place among the writes of one change. All writers use this order, so they
+    /// cannot deadlock.
     write: u8,
 }
 
@@ -78,15 +79,16 @@ pub(crate) fn write_order(slot: u16) -> u8 {
     record.map_or(0, |it| it.write)
 }
 
-/// The number of slots that a shared lock claims to have. No other lock can ask for it, and no
-/// version of dblock runs beside a holder with another number.
+/// The slot count that marks a lock as shared. No other lock can request this count, and no version
+/// of dblock runs alongside a holder whose count differs from its own.
 pub(crate) const SHARED: u16 = SLOTS_MAX + 1;
 
-/// The slots of shared holders. They have their own, so that a grant shows its kind in the history.
+/// The slots of shared holders. The range is separate, so that the history shows whether a grant
+/// was shared.
 pub(crate) const SHARED_SLOTS: Range<u16> = 60_000..60_000 + SLOTS_MAX;
 
 /// The slot of a writer's intent: a lease that keeps new shared holders out while the writer waits
-/// for those that are there.
+/// for the current ones.
 pub(crate) const INTENT_SLOT: u16 = SHARED_SLOTS.end;
 
 /// Returns whether a slot holds the state of a job or of an alert, which never becomes obsolete.

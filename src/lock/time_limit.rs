@@ -10,9 +10,10 @@ const FROM_SETTINGS: u8 = 0x80;
 /// The time after which dblock has stopped a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct TimeLimit {
-    /// Once it has been stored, it is up to a fifth longer.
+    /// The limit. Storing it rounds it up by at most a fifth.
     pub length: Duration,
-    /// Whether it stands on the run's command line, and so was chosen for this very job.
+    /// Whether the limit was given on the run's command line, and so was chosen for this specific
+    /// job.
     pub is_own: bool,
 }
 

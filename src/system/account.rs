@@ -1,4 +1,4 @@
-//! Turns this process into one of another user, with another environment.
+//! Switches this process to another user and another environment.
 
 use std::ffi::{CString, OsString};
 use std::io;
@@ -6,7 +6,7 @@ use std::io;
 use nix::libc;
 use nix::unistd::{User, initgroups, setgid, setuid};
 
-/// Takes on a user's id and groups for good. Only root can do that.
+/// Permanently switches to a user's id and groups. Requires root.
 pub(crate) fn become_user(user: &User) -> io::Result<()> {
     initgroups(&CString::new(&*user.name)?, user.gid)?;
     setgid(user.gid)?;

@@ -10,14 +10,15 @@ use rustix::io::Errno;
 /// The longest list of names, and the longest value, in bytes.
 const SIZE_MAX: usize = 64 << 10;
 
-/// These vouch for a file's contents, so the kernel makes them anew.
+/// Attributes that attest to a file's contents. The kernel regenerates them, so they are not
+/// copied.
 const OF_CONTENTS: [&[u8]; 2] = [b"security.ima", b"security.evm"];
 
 /// Gives a new file the attributes of another, in place of those that it has inherited.
 pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
     let (wanted, inherited) = (read(from)?, read(to)?);
     for name in inherited.keys().filter(|name| !wanted.contains_key(*name)) {
-        // A label cannot be removed, and the old file did without one.
+        // Ignore errors: a security label cannot be removed, and the old file did not need one.
         fremovexattr(to, &**name).ok();
     }
     for (name, value) in wanted

@@ -41,7 +41,8 @@ pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Returns whether reading a file uses it up. It might also be the job's input.
+/// Returns whether reading the file consumes its data, as with a pipe. Such a file might also be
+/// the job's input.
 pub(crate) fn is_stream(path: &Path) -> bool {
     path != Path::new("/dev/null")
         && path

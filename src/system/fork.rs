@@ -15,14 +15,14 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{origin, processes, signals};
 
-/// How long dblock waits for such a process to exit at the end of a run.
+/// How long dblock waits for a forked process to exit at the end of a run.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Runs `body` in a new process, and passes it the caller's signal mask. The child drops
 /// `kept`, and the caller gets it back. Call it while there is one thread.
 ///
-/// The child has to outlive whatever ends dblock or the job. So it blocks all signals from
-/// its first instruction, and has a name of its own, which killing dblock by name misses.
+/// The child has to outlive whatever ends dblock or the job. So it blocks all signals from its
+/// first instruction, and has a name of its own, so that killing dblock by name does not hit it.
 #[expect(unsafe_code, reason = "fork is unsafe if there are several threads")]
 pub(crate) fn spawn<T>(
     name: &CStr,
@@ -30,7 +30,7 @@ pub(crate) fn spawn<T>(
     body: impl FnOnce(SigSet) -> io::Result<()>,
 ) -> io::Result<(Pid, T)> {
     let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-    // SAFETY: there is no other thread whose locks the child could miss.
+    // SAFETY: there is no other thread that could hold a lock at the fork.
     let child = match unsafe { unistd::fork() } {
         Ok(ForkResult::Child) => {
             // None of the caller's code may run in this process afterwards.
@@ -57,15 +57,16 @@ pub(crate) fn join(child: Pid) {
     }
 }
 
-/// Moves this process out of the reach of signals to dblock's group, and makes it inherit
-/// the processes that are left below it.
+/// Moves this process into its own group, out of reach of signals to dblock's group, and makes it a
+/// subreaper, which inherits its orphaned descendants.
 pub(crate) fn detach() -> io::Result<()> {
     unistd::setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
     nix::sys::prctl::set_child_subreaper(true)?;
     signals::heed_children()
 }
 
-/// Gives up the standard streams, because a reader waits until nobody has its pipe open.
+/// Redirects the standard streams to `/dev/null`, because the reader of a pipe sees EOF only after
+/// every writer has closed it.
 pub(crate) fn release_streams() {
     if let Ok(null) = File::options().read(true).write(true).open("/dev/null") {
         unistd::dup2_stdin(&null).ok();
@@ -92,7 +93,8 @@ pub(crate) fn leave_caller() -> io::Result<()> {
         .flatten();
     let numbers = listed.filter_map(|file| file.file_name().to_str()?.parse().ok());
     for number in numbers.filter(|number| *number > 2).collect::<Vec<i32>>() {
-        // SAFETY: dblock opens everything with FD_CLOEXEC, so the others are inherited.
+        // SAFETY: dblock opens everything with FD_CLOEXEC, so a descriptor without the flag is
+        // inherited.
         unsafe {
             if nix::libc::fcntl(number, nix::libc::F_GETFD) == 0 {
                 nix::libc::close(number);

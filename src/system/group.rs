@@ -13,11 +13,11 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
 
-/// The libc crate lacks it.
+/// The libc crate lacks this constant.
 const F_SETSIG: i32 = 10;
 
-/// Signals one group, and never a later one with the same number. If this process is
-/// killed, so is the group: whichever end is closed first makes the other one readable.
+/// Signals one group, and never a later one with the same number. If this process is killed, so is
+/// the group: whichever end of the socket pair is closed first makes the other one readable.
 #[derive(Debug)]
 pub(crate) struct PinnedGroup([UnixStream; 2]);
 

@@ -48,7 +48,7 @@ const FOR_A_LEASE: [Need; 3] = [
     },
 ];
 
-/// What a job needs as well.
+/// What a job needs in addition to `FOR_A_LEASE`.
 const FOR_A_JOB: [Need; 5] = [
     Need {
         call: "prctl(PR_SET_CHILD_SUBREAPER)",

@@ -32,7 +32,7 @@ pub(crate) struct InStore;
 impl Clock for OnHost {}
 impl Clock for InStore {}
 
-/// Milliseconds since 1970 UTC by the clock `C`. It is stored and debugged as the bare number.
+/// Milliseconds since 1970 UTC by the clock `C`. Serialisation and `Debug` use the bare number.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent, bound = "")]
 pub(crate) struct Moment<C> {

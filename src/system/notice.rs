@@ -1,7 +1,8 @@
 //! Notifies a process on this host, known only by a name, that something is about to happen.
 //!
-//! It uses an abstract socket (unix(7)), as a wake socket does. But a notice is a connection, so the
-//! kernel says who has sent it, and it is there to be seen as soon as [`notify`] returns.
+//! It uses an abstract socket (unix(7)), as a wake socket does. But a notice is a connection, so
+//! the kernel identifies the sender, and the listener can see the notice as soon as [`notify`]
+//! returns.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
@@ -24,7 +25,7 @@ impl NoticeListener {
 
     /// Returns whether this user or root has sent a notice since the last call.
     pub(crate) fn take_notice(&self) -> bool {
-        // Bounded, so that strangers cannot keep the caller from its work.
+        // Bounded, so that other users cannot stall the caller with a flood of connections.
         let connections = self.0.incoming().map_while(Result::ok).take(64);
         let mut peers =
             connections.flat_map(|stream| socket::getsockopt(&stream, sockopt::PeerCredentials));

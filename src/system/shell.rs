@@ -21,8 +21,8 @@ pub fn quote(word: &str) -> String {
     }
 }
 
-/// Quotes a word so that fish reads it as the POSIX shells do. What [`quote`] returns is stored and
-/// goes into checksums, so that cannot change.
+/// Quotes a word so that fish reads it as the POSIX shells do. [`quote`] itself cannot change,
+/// because its output is stored and goes into checksums.
 pub(crate) fn quote_for_any_shell(word: &str) -> String {
     // fish replaces this word by its pid.
     if word == "%self" {
@@ -37,7 +37,7 @@ pub(crate) fn quote_for_any_shell(word: &str) -> String {
     while let Some(letter) = letters.next() {
         match (letter, letters.peek()) {
             ('\'', _) => inside += r"'\''",
-            // Within single quotes, fish takes a backslash before another or a quote for an escape.
+            // Within single quotes, fish treats `\\` and `\'` as escapes.
             ('\\', None | Some('\\' | '\'')) => inside += r"'\\'",
             _ => inside.push(letter),
         }

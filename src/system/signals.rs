@@ -117,7 +117,8 @@ fn install_once() -> io::Result<()> {
 /// Collects the signals to this process until the caller reads them.
 #[derive(Debug)]
 pub struct Relay {
-    /// A process has one relay for life. Unregistering it would restore no default action.
+    /// Never dropped: a process keeps its one relay until it exits. Unregistering the handlers
+    /// would not restore the default actions.
     delivery: ManuallyDrop<SignalDelivery<UnixStream, SignalOnly>>,
 }
 

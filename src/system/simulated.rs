@@ -12,15 +12,15 @@ use jiff::tz::TimeZone;
 
 pub(crate) struct SimulatedHost {
     pub name: String,
-    /// What tells it from a clone with the same name.
+    /// Distinguishes the host from a clone with the same name.
     pub machine: String,
     /// The true time, and how far the time of day is ahead of it, in milliseconds.
     pub now: i64,
     pub clock_error: i64,
     pub zone: TimeZone,
-    /// The zones that its scheduler may use, if that is not only its own.
+    /// The time zones that the host's scheduler may use, if not just the host's own zone.
     pub cron_zones: Vec<TimeZone>,
-    /// The URL in its configuration file. It has no variables.
+    /// The URL in the host's configuration file. The host has no environment variables.
     pub url: String,
     pub has_terminal: bool,
     pub files: BTreeMap<PathBuf, String>,
@@ -34,7 +34,7 @@ thread_local! {
     static CURRENT: RefCell<Option<Rc<RefCell<SimulatedHost>>>> = const { RefCell::new(None) };
 }
 
-/// Makes this thread a process on a host, or with `None` on this machine again.
+/// Makes this thread act as a process on a simulated host. `None` returns it to the real machine.
 pub(crate) fn enter(host: Option<Rc<RefCell<SimulatedHost>>>) {
     CURRENT.set(host);
 }

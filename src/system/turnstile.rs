@@ -1,8 +1,8 @@
 //! Lets only a few processes of one user on this host do something at a time.
 //!
 //! A place is an abstract socket (unix(7)) that its occupant listens on. It needs no directory, and
-//! is free again when its process ends. A waiter connects to it, which shows whose it is and when it
-//! is closed. Nothing depends on a turnstile, so whatever goes wrong lets the process through.
+//! is free again when its process ends. A waiter connects to the socket to learn who owns it and
+//! when it closes. Nothing depends on a turnstile, so any error lets the process through.
 
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::time::Duration;
@@ -31,7 +31,7 @@ const PLACES: usize = 16;
 pub(crate) struct Turnstile {
     name: String,
     own_place: Option<OwnedFd>,
-    /// By place, while this process waits.
+    /// The occupants, indexed by place, while this process waits.
     occupants: [Option<Occupant>; PLACES],
     /// The place whose occupant this process watches.
     watched: Option<usize>,
@@ -74,12 +74,13 @@ impl Turnstile {
             }
             if inside.len() == INSIDE_MAX {
                 if self.watched.is_none() {
-                    // The time of all occupants runs from now on, and not for one pair after another.
+                    // Start the `STUCK` timeout of all occupants now, instead of two at a time.
                     for spare in place + 1..PLACES {
                         self.has_active_occupant(spare, now);
                     }
                 }
-                // The waiters spread over the places, so that each one that leaves wakes some.
+                // Waiters watch random places, so that each occupant that leaves wakes some of
+                // them.
                 self.watched = fastrand::choice(inside);
                 return false;
             }
@@ -122,8 +123,9 @@ impl Turnstile {
         occupant.is_some_and(|occupant| now - occupant.seen_at < STUCK)
     }
 
-    /// Anybody can take the name of a place, so only a process of this user counts. Nor does one
-    /// that is stopped, which every newcomer would otherwise wait for.
+    /// Connects to the occupant of a place. Ignores another user's process, because anybody can
+    /// bind the name. Also ignores a stopped process, which every newcomer would otherwise wait
+    /// for.
     fn meet_occupant(&self, place: usize, now: Tick) -> Option<Occupant> {
         let connection = new_socket().ok()?;
         connect(connection.as_raw_fd(), &self.address(place).ok()?).ok()?;
@@ -142,7 +144,7 @@ impl Turnstile {
 }
 
 impl Occupant {
-    /// An occupant never accepts or writes, so any event is the end of its socket.
+    /// An occupant never accepts or writes, so any event means that its socket was closed.
     fn has_left(&self) -> bool {
         let mut connection = [PollFd::new(self.connection.as_fd(), PollFlags::POLLIN)];
         poll(&mut connection, PollTimeout::ZERO) != Ok(0)

@@ -13,7 +13,7 @@ use nix::unistd::Pid;
 use crate::system::clock;
 use crate::system::processes::{self, Entry};
 
-/// How often to look at a process that has no descriptor.
+/// How often to poll a process that has no pidfd.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
 
 /// A process that was alive, and could be signalled, when it was found.
@@ -37,7 +37,7 @@ impl Watched {
     pub(crate) fn find(pid: Pid) -> Result<Self, Errno> {
         let identity = match processes::pin(pid) {
             Ok(pinned) => Identity::Pinned(pinned),
-            // The last two mean that the number is a thread's.
+            // EINVAL and ENOENT mean that the id belongs to a thread.
             Err(Errno::ESRCH | Errno::EINVAL | Errno::ENOENT) => return Err(Errno::ESRCH),
             Err(_) => Identity::Listed(Entry::of(pid).ok_or(Errno::ESRCH)?),
         };
@@ -59,7 +59,8 @@ impl Watched {
         Some(name.trim_end().to_owned())
     }
 
-    /// Returns a descriptor that is readable once it has ended. Without one, look every [`POLL`].
+    /// Returns a descriptor that is readable once the process has ended. If there is none, poll
+    /// every [`POLL`].
     pub(crate) fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         match &self.identity {
             Identity::Pinned(pinned) => Some(pinned.as_fd()),
@@ -67,7 +68,7 @@ impl Watched {
         }
     }
 
-    /// Returns whether it is dead, reaped or not.
+    /// Returns whether the process is dead, reaped or not.
     pub(crate) fn has_ended(&self) -> bool {
         match &self.identity {
             Identity::Pinned(pinned) => {
@@ -89,7 +90,7 @@ impl Watched {
         }
     }
 
-    /// Sends it a signal, unless it has ended.
+    /// Signals the process, unless it has ended.
     pub(crate) fn signal(&self, number: i32) -> io::Result<()> {
         match &self.identity {
             Identity::Pinned(pinned) => processes::send_pinned(pinned, number),

@@ -37,7 +37,7 @@ pub(crate) struct Pipes {
 }
 
 impl Pipes {
-    /// Installs them as this process's stdout and stderr, for the job to inherit.
+    /// Installs the pipes as this process's stdout and stderr, for the job to inherit.
     pub(crate) fn install(self) {
         // This cannot fail with open descriptors in a single thread (dup(2)).
         dup2_stdout(self.stdout).ok();

@@ -69,7 +69,7 @@ pub(super) fn run(
     holds_back: bool,
 ) -> io::Result<()> {
     fork::detach()?;
-    // Moves both streams to descriptors that can be closed, because their reader waits for that.
+    // Moves both streams to descriptors that can be closed, because their reader waits for EOF.
     let stdout = io::stdout().as_fd().try_clone_to_owned()?;
     let stderr = io::stderr().as_fd().try_clone_to_owned()?;
     fork::release_streams();

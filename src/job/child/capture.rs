@@ -1,4 +1,5 @@
-//! Runs a shell command for what it prints, which is a secret. It is no part of a job.
+//! Runs a shell command and captures its output, which is a secret. The command is not part of a
+//! job.
 
 use std::io::{self, ErrorKind, Read as _};
 use std::os::fd::AsFd as _;
@@ -30,8 +31,8 @@ impl From<io::Error> for CaptureError {
     }
 }
 
-/// Returns the output of a script that succeeds within `limit`. It does not get the variables in
-/// `remove`. Its errors are discarded, because they may repeat the secret.
+/// Returns the output of a script that succeeds within `limit`. The script does not inherit the
+/// variables in `remove`. Its standard error is discarded, because it may contain the secret.
 #[expect(unsafe_code, reason = "the child sets itself up before exec")]
 pub(crate) fn capture(
     script: &str,
@@ -64,7 +65,8 @@ pub(crate) fn capture(
     String::from_utf8(output?).map_err(|_| CaptureError::Failed("its output is not UTF-8".into()))
 }
 
-/// Reads until the command has ended. The pipe may stay open longer, in an agent that it started.
+/// Reads until the command exits, not until EOF: an agent that the command has started may keep the
+/// pipe open.
 fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> {
     let deadline = clock::now() + limit;
     let mut output = Vec::new();

@@ -11,8 +11,8 @@ use nix::unistd::Pid;
 use crate::system::processes::Entry;
 use crate::system::signals::Sig;
 
-/// The names of dblock's child, and of that one's child. They must stay, because the inner dblock may
-/// have another version.
+/// The process names of dblock's child and grandchild. They must not change, because the inner
+/// dblock may be another version.
 pub(in crate::job) const SPARE_NAME: &CStr = c"lock-spare";
 pub(in crate::job) const GUARD_NAME: &CStr = c"lock-guard";
 

@@ -54,8 +54,8 @@ pub(super) fn start(
     let (inherited, parent) = (spec.inherited, getpid());
     let mut command = command(&spec.command, &spec.remove, set);
     command.args(&spec.arguments).process_group(0);
-    // SAFETY: the guard has one thread, so the child misses no thread that holds a lock. The
-    // invitation relies on that: it allocates. The other calls are async-signal-safe.
+    // SAFETY: the guard is single-threaded, so no other thread can hold a lock at the fork.
+    // `invite_witness` relies on this, because it allocates. The other calls are async-signal-safe.
     unsafe {
         command.pre_exec(move || {
             // If the guard is killed, the kernel kills its child at once. This
@@ -82,7 +82,7 @@ pub(super) fn start(
             Ok(())
         });
     }
-    // `Job` waits for it by its pid.
+    // `Job` waits for the child by its pid.
     let child = command.spawn().map_err(|error| start_fault(spec, &error))?;
     Ok(Pid::from_raw(child.id().cast_signed()))
 }
@@ -118,8 +118,8 @@ pub(super) fn command(
 pub struct Helper(Child);
 
 impl Helper {
-    /// Starts it, without input and with its output on standard error. Removes some
-    /// variables from its environment, and adds others.
+    /// Starts the hook, without input and with its output on standard error. Removes some variables
+    /// from its environment, and adds others.
     ///
     /// # Errors
     ///
@@ -132,7 +132,7 @@ impl Helper {
         Self::start_with(Stdio::null(), None, script, remove, set)
     }
 
-    /// Does the same with this input, and perhaps with a file for its output.
+    /// Like `start`, but with the given input and an optional file for the output.
     #[expect(unsafe_code, reason = "the child sets itself up before exec")]
     pub(crate) fn start_with(
         input: Stdio,
@@ -157,7 +157,7 @@ impl Helper {
         Ok(Self(command.spawn()?))
     }
 
-    /// Returns how it ended, if it has.
+    /// Returns how the hook ended, if it has.
     ///
     /// # Errors
     ///
@@ -172,7 +172,7 @@ impl Helper {
         }))
     }
 
-    /// Kills it, with the rest of its group.
+    /// Kills the hook and the rest of its process group.
     ///
     /// # Errors
     ///
@@ -205,7 +205,7 @@ pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
 fn restore(inherited: Inherited) -> io::Result<()> {
     for descriptor in 0..3 {
         if origin::was_closed(descriptor) {
-            // SAFETY: the runtime opened it for itself, and uses it no more.
+            // SAFETY: Rust's runtime opened this descriptor for itself, and no longer uses it.
             unsafe { libc::close(i32::from(descriptor)) };
         }
     }

@@ -90,7 +90,7 @@ impl Job {
         Self::start_on(Roster::default(), spec, set, deadline)
     }
 
-    /// Does the same, and notes the job's processes on a roster.
+    /// Like `start`, but also records the job's processes in `roster`.
     pub(crate) fn start_on(
         roster: Roster,
         spec: &JobSpec,
@@ -165,8 +165,8 @@ impl Job {
         !self.foreign.is_empty()
     }
 
-    /// Sends termination signals that the group has had to the other processes of a survey, apart from
-    /// those that were `asked` before. Continues all that are stopped.
+    /// Sends `stop_signals`, which the job's group has already received, to the other processes in
+    /// `tree`, and continues any stopped process. Skips the processes in `asked`.
     pub(crate) fn ask_the_rest_to_stop(
         &self,
         tree: &[Entry],

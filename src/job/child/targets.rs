@@ -1,5 +1,6 @@
-//! The processes of a job that can be signalled at once: its group, and those that a listing has
-//! shown. Nothing here lists, so a second thread can use it while the first one does.
+//! The processes of a job that can be signalled immediately: its group, and the processes found by
+//! an earlier listing. Nothing here searches `/proc`, so the sentry can use this module while the
+//! guard's main thread is searching.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -25,7 +26,7 @@ pub(crate) struct Targets {
 enum GroupAddress {
     /// By the pid of its first process, which has not been reaped.
     ByLeader,
-    /// That pid may have been reused.
+    /// By a pinned group, because the first process has been reaped and its pid may be reused.
     Pinned(Option<PinnedGroup>),
     /// The job is over, and what it has left behind is left alone.
     Dismissed,
@@ -94,7 +95,7 @@ impl Targets {
     }
 
     /// Makes the job last until every process of its tree is gone. Call it before the signal that
-    /// may end the group, or that could pass for the job's own end.
+    /// may end the group, or the group's exit could be mistaken for the end of the job.
     pub(crate) fn include_whole_tree(&self) {
         self.is_whole.store(true, Ordering::SeqCst);
     }

@@ -17,7 +17,8 @@ use crate::system::fork::{self, Channel};
 use crate::system::processes::{self, Ended, Fate, Question, Roster, Scope};
 use crate::system::signals::{Inherited, Sig};
 
-/// The most kills in a row, and the time after which none begins: the lease needs attention too.
+/// The maximum number of consecutive kill rounds, and the time after which no new round starts.
+/// They are limited because the lease needs attention too.
 const KILL_ROUNDS: u32 = 20;
 const KILL_ROUNDS_TIME: Duration = Duration::from_millis(100);
 /// The bounds of the time that the guard may take to start. Signals wait meanwhile.
@@ -38,9 +39,8 @@ pub struct Guard {
     roster: Roster,
     /// Whether the job has been told to stop, so that an order to kill may follow at any moment.
     is_stopping: bool,
-    /// Children of this process that do not belong to the job: if another program
-    /// has replaced itself by dblock, the children of that program, and what these
-    /// have left behind.
+    /// Children of this process that do not belong to the job. If another program has called exec
+    /// to become dblock, these are that program's children and their orphans.
     strangers: Vec<Pid>,
     /// When the first kill order was sent that has no answer yet.
     unanswered: Option<Tick>,
@@ -94,8 +94,8 @@ impl Guard {
         self.confirm_within(START_TIMEOUT_MIN)
     }
 
-    /// Does the same for a job whose lease has this length. A host that needs longer to start a
-    /// process could not renew it either.
+    /// Like `confirm`, with a timeout based on the lease's `ttl`. A host that takes longer than the
+    /// TTL to start a process could not renew the lease either.
     pub(crate) fn confirm_within(&mut self, ttl: Duration) -> io::Result<()> {
         let limit = ttl.clamp(START_TIMEOUT_MIN, START_TIMEOUT_MAX);
         let ready = self.channel.as_ref().and_then(|channel| {
@@ -209,7 +209,7 @@ impl Guard {
     /// SIGCHLD.
     pub fn reports(&mut self) -> Vec<Report> {
         let mut reports = Vec::new();
-        // A stopped spare is useless. The spare does the same for the guard.
+        // A stopped spare is useless. The spare likewise continues a stopped guard.
         if let Ok(Some(Fate::Stopped(_))) = processes::ask(self.spare, Question::Stopped) {
             kill(self.spare, Signal::SIGCONT).ok();
         }
@@ -317,7 +317,8 @@ impl Guard {
         for _ in 0..KILL_ROUNDS {
             let settled = !processes::is_alive(self.spare);
             let found = processes::descendants(&self.strangers);
-            // The spare does the same, and continues if dblock is killed, too.
+            // Skip the spare: it is killing these processes too, and carries on if dblock is
+            // killed.
             let others = found.iter().filter(|entry| entry.pid != self.spare);
             processes::signal_all(others, libc::SIGKILL);
             let is_done = settled && found.is_empty();
@@ -328,9 +329,9 @@ impl Guard {
     }
 
     fn order(&self, order: &Order) -> bool {
-        // The end of its socket shows that a guard is gone. A stopped one gets the
-        // order when it is continued. If its queue is full, the next order says the
-        // same or more.
+        // A failed send needs no retry. A dead guard is detected by EOF on its socket. A stopped
+        // guard gets the order when it is continued. If its queue is full, the next order repeats
+        // or supersedes this one.
         (self.channel.as_ref()).is_some_and(|channel| channel.send(order))
     }
 }

@@ -1,5 +1,6 @@
-//! The part of the guard that never lists: it takes dblock's orders, watches the deadline, and sends
-//! the signals that cannot wait. Whatever needs a listing becomes [`Work`] for the guard's main thread.
+//! The part of the guard that never lists processes: it takes dblock's orders, watches the
+//! deadline, and sends the signals that cannot wait. Whatever needs a listing becomes [`Work`] for
+//! the guard's main thread.
 //!
 //! It has a thread of its own. The main thread does the same steps whenever it wakes, so the guard
 //! still works on a host that has no thread to spare.
@@ -33,7 +34,8 @@ const STOP_SIGNAL_DELAY: Duration = Duration::from_millis(250);
 const KILL_DELAY: Duration = Duration::from_millis(25);
 /// How much earlier to kill for each process, because thousands take longer to die than a few.
 const TIME_TO_DIE: Duration = Duration::from_micros(100);
-/// The limit of that, and how close to the deadline the surveys stop.
+/// The maximum time by which a kill is brought forward. No further survey is scheduled this close
+/// to the deadline.
 const HEAD_START_MAX: Duration = Duration::from_millis(500);
 
 /// What the main thread has to do. Orders that have piled up count once.
@@ -69,7 +71,8 @@ struct SentryState {
     /// The number of processes in the last survey.
     processes: usize,
     may_span_namespaces: bool,
-    /// The signals that wait for a survey and any that came after them, and since when.
+    /// The signals that are waiting for a survey, followed by any later signals, and when the wait
+    /// began.
     held_back: Vec<(Sig, Reach)>,
     held_back_since: Option<Tick>,
     kill: Kill,
@@ -79,17 +82,17 @@ struct SentryState {
 /// Which processes a signal is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reach {
-    /// Those that its kind is meant for. For a request to stop, that is the whole tree.
+    /// The usual recipients of this kind of signal: for a request to stop, the whole tree.
     Usual,
     FirstProcess,
 }
 
-/// How far the killing has come. It never goes back.
+/// The progress of the kill. It only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kill {
     Nothing,
     Group,
-    /// SIGKILL for the tree has been due since then, and follows the signals that are held back.
+    /// SIGKILL for the tree has been due since this time, and is sent after the held-back signals.
     TreeAfterSurvey(Tick),
     Tree,
 }
@@ -149,7 +152,7 @@ impl Sentry {
         let mut state = self.step()?;
         let mut work = std::mem::take(&mut state.work);
         state.work.leave = work.leave;
-        // The gravest order counts.
+        // Killing the tree takes precedence over a survey.
         work.survey &= state.kill != Kill::Tree;
         Ok(work)
     }
@@ -165,8 +168,8 @@ impl Sentry {
         Ok(self.timer.set(state.wake_at())?)
     }
 
-    /// Takes the size of a survey, and sends the signals that have waited for it. Returns whether any
-    /// have.
+    /// Records how many processes a survey found, and sends the signals that were held back for the
+    /// survey. Returns whether any signals were held back.
     pub(super) fn surveyed(&self, processes: usize) -> io::Result<bool> {
         let mut state = self.state();
         state.processes = processes;
@@ -199,7 +202,8 @@ impl Sentry {
     }
 
     pub(super) fn report(&self, report: Report) {
-        // With the lock, the end of a job that is killed at its deadline follows `Report::Expired`.
+        // Taking the mutex ensures that `Report::Expired` is sent before the report that the
+        // expired job has ended.
         let _state = self.state();
         self.channel.send(&GuardMessage::Report(report));
     }
@@ -259,7 +263,8 @@ impl Sentry {
             Order::Terminate(Scope::Group) => state.targets.terminate_group(),
             Order::Terminate(Scope::Tree) => state.forward(Sig::Term, Reach::Usual),
             Order::Kill(scope) => {
-                // Before the signals, since thousands of them take longer than dblock waits.
+                // Acknowledge first, because signalling thousands of processes takes longer than
+                // dblock waits for the answer.
                 self.channel.send(&GuardMessage::Killing);
                 match scope {
                     Scope::Group => state.kill_group(),
@@ -296,15 +301,16 @@ impl Sentry {
     }
 }
 
-/// Returns when to list the tree, so that it is known at the deadline however slow a listing is: each
-/// time that half of the remaining time has passed. A lease that is renewed in time never gets there.
+/// Returns when to list the tree next: after half of the remaining time, so that the tree is known
+/// at the deadline however slow a listing is. A lease that is renewed on time never reaches this
+/// point.
 fn next_survey(deadline: Tick) -> Option<Tick> {
     let left = deadline - clock::now();
     (left > HEAD_START_MAX).then(|| deadline - left / 2)
 }
 
 impl SentryState {
-    /// Returns how long the tree may take to die, and about as long to be listed.
+    /// Returns how long the tree may take to die. Listing the tree takes about as long.
     fn time_to_die(&self) -> Duration {
         TIME_TO_DIE * u32::try_from(self.processes).unwrap_or(u32::MAX)
     }
@@ -378,8 +384,9 @@ impl SentryState {
     }
 
     fn stop_tree(&self) {
-        // A stopped job would not die of the signal that came first, and so have another status.
-        // That is worth the moment until SIGKILL, but no longer.
+        // After SIGSTOP the job would die of SIGKILL instead of the earlier, held-back signal,
+        // which would change its exit status. So it is left running, but only if SIGKILL follows
+        // shortly.
         if self.held_back.is_empty() || self.must_see_whole_tree() {
             self.targets.signal_all(libc::SIGSTOP);
         }

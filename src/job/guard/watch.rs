@@ -45,7 +45,8 @@ pub(super) fn run(
         return Ok(());
     };
     fork::release_streams();
-    // Only now, because starting the job needs a process with one thread.
+    // The sentry's thread starts only now, because the job must be started from a single-threaded
+    // process.
     let targets = started.job.targets();
     let mut watch = GuardedJob {
         sentry: Sentry::start(channel, timer, waker, targets, started.deadline),
@@ -153,8 +154,8 @@ impl GuardedJob {
         self.sentry
             .set_may_span_namespaces(self.job.may_span_namespaces())?;
         let mut asked = HashSet::new();
-        // A survey can miss a process whose parent ends meanwhile. So if the group has had the
-        // signals before the first one was done, there is a second.
+        // A survey can miss a process whose parent exits meanwhile. So survey again if the group
+        // was signalled before the first survey finished.
         for _ in 0..2 {
             let tree = self.job.survey();
             let have_signals_waited = self.sentry.surveyed(tree.len())?;
@@ -199,7 +200,8 @@ impl GuardedJob {
                 Change::Ended(ended) => Report::Ended(ended),
                 Change::Gone => Report::Gone,
             });
-            // dblock was stopped because of the job, and cannot receive this.
+            // dblock was stopped because of the job, and cannot receive the report until it is
+            // continued.
             if change == Change::Continued
                 && let Some(dblock) = Entry::of(self.dblock).filter(Entry::is_stopped)
             {

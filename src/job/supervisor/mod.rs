@@ -88,7 +88,7 @@ pub(crate) struct Supervisor {
     stopped_by: Option<Sig>,
     /// Whether a signal has asked dblock to stop, so that somebody waits for its exit.
     was_asked_to_stop: bool,
-    /// The request to stop that only the first process has had so far.
+    /// The request to stop that only the first process has received so far.
     signal_for_the_rest: Option<Sig>,
 }
 
@@ -292,8 +292,8 @@ impl Supervisor {
         }
     }
 
-    /// Returns whether a request to stop goes to the first process alone. If the lease is another's,
-    /// a successor may be running, so no process may go on with its work.
+    /// Returns whether a request to stop goes to the first process alone. If the lease was taken
+    /// away, a successor may be running, so no process may go on with its work.
     fn spares_the_rest(&self) -> bool {
         self.plan.kill_mode == KillMode::Mixed && self.ended.is_none() && !self.lease.is_taken()
     }
@@ -348,7 +348,7 @@ impl Supervisor {
         let killing =
             matches!(&self.phase, RunPhase::Stopping(stopping) if stopping.since.is_some());
         if !killing {
-            // Its row is still ours, and is deleted at the end.
+            // The lease's row is still ours, and is deleted at the end.
             self.lease.lose(Loss::GuardDied);
             self.stop_for(Loss::GuardDied, now, now, actions);
         }
@@ -400,7 +400,7 @@ impl Supervisor {
                 self.begin_stop(StopReason::Leftovers, now + self.plan.kill_after);
             }
             Leftovers::Leave => {
-                // The guard must not kill them, however long the release takes.
+                // The guard must not kill the leftover processes, however long the release takes.
                 actions.push(Action::Extend(now + A_DAY));
                 self.gone(now);
             }
@@ -541,8 +541,8 @@ impl Supervisor {
         if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
             let left = self.lease.expires_at() - now;
             if let Some(Loss::Taken(_)) = self.lease.loss(now) {
-                // The guard saw the job end within the lease. Once that has run out, a
-                // missing row only means that the next holder has come.
+                // The guard saw the job end within the lease. Once the lease has run out, a missing
+                // row only means that the next holder has taken over.
                 if now < self.lease.kill_at() {
                     actions.push(Action::Say(Note::LostBefore));
                 }

@@ -56,7 +56,7 @@ pub(crate) enum Action {
     Peek(Tick),
     /// Ask the store thread to release.
     Release(End),
-    /// Let the store's next call send a password again that was refused.
+    /// Let the store's next call retry a password that was refused.
     ForgetRefusals,
     /// Record the outcome in the history without a release, because there is nothing
     /// to release, or the row has to stay.
@@ -112,7 +112,7 @@ pub(crate) enum Leftovers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum KillMode {
     All,
-    /// The first process, and the others once that has ended.
+    /// The first process, and the others after it has exited.
     Mixed,
 }
 

@@ -9,14 +9,16 @@ use crate::store::{Place, Turn, Waited};
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(3200));
 /// The initial and maximum polling interval at the head of the queue.
 const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), Duration::from_millis(500));
-/// The same for a key with several slots. No holder can keep the queue lock, so none wakes the waiter.
+/// The initial and maximum polling interval at the head of the queue, for a key with several slots.
+/// No holder can keep the queue lock, so no holder wakes the waiter.
 const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
     (Duration::from_millis(40), Duration::from_millis(70));
 /// The polling interval per queue position, for waiters that the store does not wake.
 const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
-/// The bounds of that interval. The first waiter polls more often if it has a connection.
+/// The bounds of the polling interval for waiters that the store does not wake. The first waiter
+/// polls more often if it has a connection.
 const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
-/// The bounds of the pause of a scheduled job that others stand by for as well.
+/// The bounds of the polling interval of a scheduled start, if other hosts are standing by too.
 const PAUSE_STANDBY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// How long a run is assumed to take if none has succeeded yet.
 const FIRST_RUN: Duration = Duration::from_secs(5);
@@ -61,10 +63,10 @@ pub(super) fn for_shared_holders(polls: u32) -> Duration {
 }
 
 /// Returns the pause of a scheduled job that stands by outside the queue, after it has `waited`.
-/// The run has this `age`, and the last one `took` that long.
+/// `age` is the age of the current run, and `took` is the duration of the previous run.
 pub(super) fn standing_by(waited: Duration, age: Duration, took: Option<Duration>) -> Duration {
     let left = took.unwrap_or(FIRST_RUN).saturating_sub(age);
-    // Each look costs a login, so it had better come late than early.
+    // Each poll costs a login, so polling late is better than polling early.
     (waited.max(left) * 2).clamp(PAUSE_STANDBY.0, PAUSE_STANDBY.1)
 }
 

@@ -18,15 +18,16 @@ use crate::system::clock::Tick;
 const CLEANUP_RETRIES: u32 = 3;
 
 impl Acquisition {
-    /// Returns when to give up a call that is made now, and that may `sleep` in the key's queue.
-    /// [`Self::deadline`] decides whether it is made. Once made, it gets the time in which it can
-    /// succeed, however late that is.
+    /// Returns the deadline of a call that is made now and may `sleep` in the key's queue.
+    /// [`Self::deadline`] only decides whether the call is made. Once made, a call gets enough time
+    /// to succeed, even past that deadline.
     pub(super) fn call_deadline(&self, sleep: Duration, now: Tick) -> Option<Tick> {
         let deadline = self.deadline()?;
         if self.contact.has_responded() || self.wanted.due.is_some() {
             Some((deadline + FINAL_WAIT).max(now + sleep + self.time_for_a_call()))
         } else {
-            // The calls to a store that never responds share one timeout, without the pauses.
+            // Until the store responds, all calls share one timeout. Pauses do not count towards
+            // it.
             Some((deadline + self.contact.paused()).max(now))
         }
     }
@@ -100,11 +101,12 @@ impl Acquisition {
             matches!(error, StoreError::Denied(_)) && !error.is_failed_password_command();
         let mut failures = self.contact.failed(error, now);
         if is_refused_login {
-            // Each attempt reads the password again, but the store spares the server a refused one.
+            // Each attempt reads the password again, but the store does not resend a refused
+            // password to the server.
             return self.pause(backoff::FAILURES_TO_A_SECOND, now);
         }
-        // The server may be full because of all the other starts of this second. One that may have
-        // left a row behind is in a hurry to remove it.
+        // Back off longer, because all the other starts in this second may have filled the server.
+        // The exception is a start that may have left a row behind, and must remove it soon.
         if self.wanted.due.is_some() && !self.stray_rows.has_own() {
             failures = failures.saturating_add(backoff::FAILURES_TO_A_SECOND);
         }
@@ -143,7 +145,7 @@ impl Acquisition {
         }
     }
 
-    /// Returns whether it has begun to wait: for the key, or for the store to recover.
+    /// Returns whether the acquisition has begun to wait: for the key, or for the store to recover.
     fn is_waiting(&self) -> bool {
         let has_met_obstacle = self.contact.has_returned_rows()
             || self.contact.last_error().is_some()
@@ -214,7 +216,7 @@ impl Acquisition {
 
     fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
         let limit = match refusal {
-            // Somebody waits for the exit, or the store has had its time.
+            // Be brief: somebody is waiting for dblock to exit, or the store has already failed.
             Refusal::Interrupted(_) | Refusal::Failed(_) => FINAL_WAIT,
             _ => self.time_for_a_call(),
         };

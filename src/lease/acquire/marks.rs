@@ -19,7 +19,8 @@ impl Acquisition {
     }
 
     pub(super) fn check_mark(&mut self, condition: Condition, stage: Stage, now: Tick) -> Step {
-        // A number counts from the start of its job, a success only from the end.
+        // The number of `--order` is recorded when the job starts, the success of `--once` only
+        // when it ends.
         let starts = matches!((condition, stage), (Condition::Order(_), Stage::Granted(_)));
         let check = MarkCheck {
             key: self.wanted.key.clone(),

@@ -70,7 +70,7 @@ const FINAL_WAIT: Duration = Duration::from_secs(1);
 pub struct Acquisition {
     wanted: Wanted,
     started: Tick,
-    /// It is later than `started` if the caller had to wait for its turn.
+    /// Later than `started` if the caller had to wait for its turn.
     first_call_at: Tick,
     last_attempt_at: Tick,
     rng: AcquireRng,
@@ -178,7 +178,7 @@ impl Acquisition {
         self.key.holders()
     }
 
-    /// Returns when that was.
+    /// Returns when the key's holders were last seen.
     pub(crate) fn holders_seen_at(&self) -> Tick {
         self.key.holders_seen_at()
     }
@@ -193,7 +193,7 @@ impl Acquisition {
         self.contact.last_error()
     }
 
-    /// Returns whether it is sleeping between two calls.
+    /// Returns whether the acquisition is sleeping between two calls.
     pub(crate) fn is_pausing(&self) -> bool {
         matches!(self.activity, Activity::Pausing { .. })
     }

@@ -23,12 +23,13 @@ impl Acquisition {
         self.ask(Call::Wait(waiter, limit), now)
     }
 
-    /// Makes it learn its place in the queue before it first sleeps there. That costs two more calls.
+    /// Makes the waiter ask for its place in the queue before it first sleeps there, at the cost of
+    /// two more calls.
     pub(crate) fn learn_place_first(&mut self) {
         self.queue.ask_for_place();
     }
 
-    /// Returns whether it is about to learn that place.
+    /// Returns whether the waiter is about to learn its place in the queue.
     pub(crate) fn is_learning_place(&self) -> bool {
         self.queue.needs_place() && !self.is_pausing()
     }
@@ -91,7 +92,7 @@ impl Acquisition {
         }
     }
 
-    /// Ends such a pause, because the queue has moved.
+    /// Ends the pause of a waiter that is far back in the queue, because the queue has moved.
     pub(crate) fn move_up(&mut self, now: Tick) {
         if self.far_waiter().is_some() && !self.is_over(now) {
             self.activity = Activity::Pausing {

@@ -124,7 +124,8 @@ impl Acquisition {
         }
     }
 
-    /// Gives up because the key is busy, unless it turns out to have served this start.
+    /// Gives up because the key is busy, unless a check-in shows that another run has served this
+    /// start.
     fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         if self.wanted.may_be_served() {
             self.confirm(Pending::Rows(rows), now)

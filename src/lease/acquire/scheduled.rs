@@ -88,7 +88,7 @@ impl Acquisition {
             let head_start = self.due().map(Due::head_start_of_others);
             let until = self.started + head_start.unwrap_or_default();
             if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
-                // The start arrives again afterwards, as it was.
+                // After the pause, the original start repeats its `Stage::Arriving` check-in.
                 if let Some(start) = &mut self.wanted.due {
                     start.admission.has_arrived = true;
                 }

@@ -1,8 +1,8 @@
 //! Shared holders and writers.
 //!
 //! Each takes a slot of its own kind, then reads the key's rows, and withdraws if it sees the other
-//! kind. Of two that overlap, at least one sees the other. A writer that has to wait declares its
-//! intent: a short lease that new shared holders see like a writer.
+//! kind. If a shared holder and a writer overlap, at least one sees the other. A writer that has to
+//! wait declares its intent: a short lease that new shared holders treat as a writer.
 
 use std::time::Duration;
 
@@ -39,21 +39,22 @@ impl Acquisition {
         if self.queue.id() == Some(&intent.grant.owner) {
             return Some(rows.remove(index));
         }
-        // No job runs under it, so it need not be taken over.
+        // No job runs under an intent, so an expired intent need not be taken over.
         if intent.state == State::Expired {
             self.stray_rows.add_outdated(intent);
         }
         None
     }
 
-    /// Returns whether this is a writer that waits for shared holders, and the first one.
+    /// Returns whether this is the first writer to wait for the shared holders.
     pub(super) fn needs_intent(&self) -> bool {
         !self.wanted.terms.is_shared()
             && self.key.holders().iter().any(Holder::is_shared)
             && !self.key.holders().iter().any(Holder::is_intent)
     }
 
-    /// The intent has the id of the waiter, so whatever removes that also removes the intent.
+    /// Declares the writer's intent under its waiter id, so that removing the waiter also removes
+    /// the intent.
     pub(super) fn declare_intent(&mut self, now: Tick) -> Step {
         self.queue.stop_yielding();
         let request = Request {
@@ -81,7 +82,8 @@ impl Acquisition {
         self.ask_for(Purpose::Intent, renewal, now)
     }
 
-    /// Shows the writer as a waiter, whatever the answer was: the next rows will tell.
+    /// Registers the writer as a waiter, whether or not its intent was granted. The next read of
+    /// the key's rows shows the outcome.
     pub(super) fn intent_declared(&mut self, now: Tick) -> Step {
         if self.aborted.is_some() {
             return self.give_up(now);
@@ -91,7 +93,8 @@ impl Acquisition {
         self.ask(Call::Wait(waiter, Duration::ZERO), now)
     }
 
-    /// The writer must not sleep in the store's queue: those ahead of it may be waiting for it.
+    /// Pauses before the next poll. The writer must not sleep in the store's queue, because the
+    /// waiters ahead may be waiting for this writer.
     pub(super) fn poll_shared_holders(&mut self, now: Tick) -> Step {
         let pause =
             backoff::for_shared_holders(self.queue.polls()).min(self.intent_ttl().get() / 6);

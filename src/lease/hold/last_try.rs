@@ -1,8 +1,9 @@
 //! The last try of a holder whose login is refused.
 //!
-//! The store lets a refused password rest, however often it is called. But the server may come to
-//! accept it, so it is sent once more, as late as a call can still succeed. That moment is estimated
-//! from earlier calls. If the try turns out to have left seconds unused, there is another.
+//! The store holds off resending a refused password, however many calls are made. But the server
+//! may accept the password later, so it is sent once more, as late as a call can still succeed.
+//! That moment is estimated from earlier calls. If seconds still remain after the try, another try
+//! follows.
 
 use std::time::Duration;
 

@@ -79,7 +79,7 @@ pub(crate) enum StoreRequest {
     /// Read the row by this deadline, to learn of a revocation before the next renewal.
     Peek(Tick),
     Release(End),
-    /// Let the next call send a password again that was refused.
+    /// Let the next call retry a password that was refused.
     ForgetRefusals,
     /// Record the end in the history, and leave the row alone.
     Record,
@@ -133,7 +133,7 @@ struct Releasing {
 }
 
 impl Releasing {
-    /// Returns until when the release is repeated if the store refuses it.
+    /// Returns the deadline for retrying a release that the store refuses.
     fn refusals_end(&self, expiry: Tick, now: Tick) -> Tick {
         if self.may_take_longer {
             expiry.min(self.refused_since.unwrap_or(now) + REFUSAL_PATIENCE)
@@ -240,7 +240,7 @@ impl HeldLease {
         matches!(self.phase, LeasePhase::Done)
     }
 
-    /// Returns how it ended, once it is over.
+    /// Returns how the lease ended, once it is over.
     pub(crate) fn take_outcome(&mut self) -> Option<LeaseEnd> {
         if !self.is_over() {
             return None;
@@ -293,7 +293,7 @@ impl HeldLease {
         self.plan.line.expires_at(self.sent)
     }
 
-    /// Returns whether the store has said that the lease is gone or another's.
+    /// Returns whether the store has reported that the lease is gone or has another owner.
     pub(crate) fn is_taken(&self) -> bool {
         matches!(self.lost, Some(Loss::Taken(_)))
     }
@@ -456,7 +456,7 @@ impl HeldLease {
         }
     }
 
-    /// Returns until when the call that is due is repeated if the store refuses it.
+    /// If a call is due, returns the deadline for retrying it after refusals by the store.
     fn limit_of_due_call(&self, now: Tick) -> Option<Tick> {
         let (due_at, limit) = match &self.phase {
             LeasePhase::Proving { by } => (self.renew_at?, *by),
@@ -478,7 +478,8 @@ impl HeldLease {
         moment.filter(|_| is_healthy)
     }
 
-    /// A read decides nothing, because it may come from a replica. It only brings the renewal forward.
+    /// Handles the result of a peek. It may come from a replica, so an apparent loss only brings
+    /// the renewal forward.
     fn peeked(&mut self, seems_lost: bool, sent: Tick, now: Tick) {
         self.row_seen_at = Some(sent);
         if seems_lost {

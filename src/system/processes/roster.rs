@@ -36,7 +36,7 @@ impl Roster {
         self.write(0, Entry::of(leader).as_slice());
     }
 
-    /// Notes the result of a listing. The end of a longer one before it stays.
+    /// Records the result of a listing. If an earlier listing was longer, its extra records remain.
     pub(crate) fn set_listed(&self, entries: &[Entry]) {
         self.write(RECORD, entries);
     }

@@ -35,12 +35,13 @@ pub fn kill_children(kept: &[Pid]) {
     kill_and_reap(children(getpid()), kept);
 }
 
-/// Does one round of [`kill_children`], and of [`kill_descendants`] if `goes_deep` or if that takes
-/// no further search.
+/// Does one round of [`kill_children`]. Also does one of [`kill_descendants`] if `goes_deep` is
+/// set, or if the listing has already read all processes.
 pub(crate) fn kill_round(kept: &[Pid], goes_deep: bool) {
     let listing = Listing::default();
     let children = listing.children(getpid());
-    // Before any parent dies: a process in another pid namespace would drop out of the tree.
+    // List the tree before any parent dies, or a process in another pid namespace would drop out of
+    // the tree.
     let mut tree = Vec::new();
     if goes_deep || listing.is_complete() {
         tree = listing.below(getpid(), &[]);
@@ -51,8 +52,8 @@ pub(crate) fn kill_round(kept: &[Pid], goes_deep: bool) {
 
 fn kill_and_reap(children: Vec<Pid>, kept: &[Pid]) {
     for child in children {
-        // Also the group of a dead child, whose members need not be below this process.
-        // EPERM: it has changed its user. It stays in the tree.
+        // Kill the group even if the child is dead, because its members need not be below this
+        // process. EPERM means that the target has changed its user; it stays in the tree.
         killpg(child, Signal::SIGKILL).ok();
         if kept.contains(&child) || reap(child).is_none() {
             signals::send(child, libc::SIGKILL).ok();

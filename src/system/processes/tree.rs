@@ -137,8 +137,8 @@ pub fn check_view() -> Result<(), &'static str> {
     }
 }
 
-/// One look at the processes. Take a new one for each search, because it may remember what it has
-/// seen.
+/// One search of `/proc`. Create a new listing for each search, because it may cache what it has
+/// read.
 ///
 /// The kernel lists the children of each thread (proc_tid_children(5)). If it is built without
 /// those files, a listing reads all processes of the system, once.
@@ -148,7 +148,7 @@ pub(crate) struct Listing {
 }
 
 impl Listing {
-    /// Returns whether it has read all processes, so that further questions cost nothing.
+    /// Returns whether the listing has read all processes, so that further queries cost nothing.
     pub(crate) fn is_complete(&self) -> bool {
         self.by_parent.get().is_some()
     }
@@ -318,8 +318,8 @@ pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
     others.copied().collect()
 }
 
-/// Returns whether one of these processes or of their first descendants is in another pid namespace,
-/// or starts its children in one. It reads no folder and so is quick, but may overlook one.
+/// Returns whether any of `tops` or their nearest descendants is in another pid namespace, or
+/// starts its children in one. The check reads no directory, so it is fast but may miss a process.
 pub(crate) fn glimpse_other_namespace(tops: &[Pid]) -> bool {
     const LOOKS_MAX: usize = 100;
     let namespace = |pid: Pid, kind: &str| fs::read_link(format!("/proc/{pid}/ns/{kind}")).ok();

@@ -47,7 +47,7 @@ pub fn has_dead_child() -> bool {
     dead_child().is_some()
 }
 
-/// Returns one of these.
+/// Returns a dead child that has not been reaped, if there is one.
 pub(crate) fn dead_child() -> Option<Pid> {
     let (pid, ..) = wait_id(ALL_CHILDREN, libc::WEXITED | libc::WNOWAIT).ok()?;
     (pid != 0).then(|| Pid::from_raw(pid))
@@ -58,7 +58,8 @@ pub(super) fn has_no_children() -> bool {
     wait_id(ALL_CHILDREN, EXISTS) == Err(Errno::ECHILD)
 }
 
-/// Checks that the kernel takes each kind of question that is asked here. No child is affected.
+/// Checks that the kernel accepts each kind of waitid(2) call that this module makes. No child is
+/// affected.
 pub(in crate::system) fn check_questions() -> Result<(), Errno> {
     let (own, own_group) = ((libc::P_PID, getpid()), (libc::P_PGID, getpid()));
     let questions = [
@@ -131,7 +132,8 @@ pub(crate) fn reap(child: Pid) -> Option<Fate> {
 
 /// With these options, [`wait_id`] succeeds for any child that has not been reaped.
 const EXISTS: i32 = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT;
-/// With these, it succeeds for a living one: a dead child cannot be stopped or continued.
+/// With these options, `wait_id` succeeds only for a living child: a dead child cannot be stopped
+/// or continued.
 const IS_ALIVE: i32 = libc::WSTOPPED | libc::WCONTINUED | libc::WNOWAIT;
 const ALL_CHILDREN: (libc::idtype_t, Pid) = (libc::P_ALL, Pid::from_raw(0));
 

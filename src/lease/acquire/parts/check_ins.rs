@@ -7,8 +7,8 @@ use crate::system::clock::Tick;
 
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct CheckIns {
-    /// The check-in that comes before the next attempt, until one has shown that the run has to ask
-    /// for the key.
+    /// The check-in to make before the next attempt. `None` once a check-in has shown that the run
+    /// has to ask for the key.
     before_attempt: Option<Stage>,
     pending: Option<Pending>,
     remarks: Remarks,

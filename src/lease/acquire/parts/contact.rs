@@ -9,7 +9,7 @@ use crate::system::clock::Tick;
 pub(crate) struct Contact {
     /// Whether the store has responded at all.
     has_responded: bool,
-    /// Whether it has returned the key's rows, which shows that it was writable.
+    /// Whether the store has returned the key's rows, which shows that it was writable.
     has_returned_rows: bool,
     /// The number of errors in a row.
     failures: u32,
@@ -75,7 +75,7 @@ impl Contact {
         self.refused_since
     }
 
-    /// Notes the error of a cancelled call. An earlier error says more, so it stays.
+    /// Notes the error of a cancelled call, but keeps any earlier error, which is more informative.
     pub(crate) fn failed_after_cancel(&mut self, error: StoreError) {
         self.last_error.get_or_insert(error);
     }

@@ -9,7 +9,8 @@ use crate::system::clock::Tick;
 pub(crate) struct KeyView {
     /// The rows that we are waiting for.
     holders: Vec<Holder>,
-    /// When they arrived. A waiter that sleeps in the queue learns nothing new about them.
+    /// When the rows in `holders` arrived. A waiter that sleeps in the queue learns nothing new
+    /// about them.
     holders_seen_at: Tick,
     /// When the rows were last requested. Their ages count up to about this moment.
     read_at: Tick,

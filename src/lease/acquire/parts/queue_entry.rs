@@ -10,7 +10,8 @@ pub(crate) struct QueueEntry {
     /// The entry in the store, once there is one.
     waiter: Option<Waiter>,
     place: Option<Place>,
-    /// Whether the next wait is only to learn the place. The store answers a real one when it ends.
+    /// Whether the next wait only asks for our place in the queue. A real wait does not return the
+    /// place until it ends.
     needs_place: bool,
     /// Whether we are too far back for the store to wake us.
     is_far: bool,

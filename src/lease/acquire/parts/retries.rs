@@ -19,7 +19,7 @@ pub(crate) struct Retries {
 }
 
 impl Retries {
-    /// Counts a refusal, and returns the number of those in a row.
+    /// Counts a refusal, and returns the number of consecutive refusals.
     pub(crate) fn count_refusal(&mut self) -> u32 {
         self.count += 1;
         self.count
