@@ -81,7 +81,7 @@ impl Address {
                 let value = percent_decode_str(value).decode_utf8_lossy();
                 Secret::reject_in(&value).map_err(UrlError::new)?;
                 self.fields.insert(extra, value, origin);
-                // The others keep their positions, by which messages name them.
+                // Leave a placeholder, because error messages refer to parameters by position.
                 others.push("");
             } else {
                 others.push(pair);

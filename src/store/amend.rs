@@ -9,8 +9,8 @@ use crate::lock::{Key, Now};
 
 /// Applies a rule to the rows of a key, and returns its answers.
 ///
-/// There is an answer for each time that the rule was applied: again after a concurrent change, and
-/// once on each server of a quorum. The caller chooses the most recent one by its contents.
+/// The rule returns one answer each time it runs. It runs again after a concurrent change, and once
+/// on each server of a quorum. The caller picks the most recent answer by its contents.
 pub(crate) fn amend<T: Send>(
     store: &mut dyn Store,
     key: &Key,

@@ -24,7 +24,7 @@ pub enum Turn {
     /// Come back later: there are too many waiters to keep a connection for each. The
     /// more are ahead, the longer the pause.
     Far,
-    /// Poll the key: the store has no queue, or none for so short a wait.
+    /// Poll the key: the store has no queue, or the wait is too short to use the queue.
     NoQueue,
 }
 

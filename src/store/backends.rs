@@ -15,8 +15,8 @@ pub enum Login {
     /// A name and a password, from dblock's own sources. For PostgreSQL, the program also
     /// reads those of libpq.
     Password,
-    /// The same, and also from the option files and variables of MySQL's clients,
-    /// whose contents no other store may receive.
+    /// A name and a password, from dblock's own sources or from the option files and variables of
+    /// MySQL's clients, whose contents no other store may receive.
     OptionFiles,
 }
 

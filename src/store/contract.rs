@@ -71,7 +71,7 @@ pub trait Store: Debug + Send {
     /// expired rows that nobody has taken over.
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
 
-    /// Returns the rows of a key if they can be had by the deadline, without a login or a write.
+    /// Returns the rows of a key if they can be read by the deadline, without a login or a write.
     #[doc(hidden)]
     fn peek(&mut self, _key: &Key, _deadline: Tick) -> Option<Vec<Holder>> {
         None
@@ -115,20 +115,20 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
-    /// Records the start of a scheduled job in the schedule state of its key, and returns that.
+    /// Records the start of a scheduled job in its key's schedule state, and returns that state.
     #[doc(hidden)]
     fn check_in(&mut self, _start: &CheckIn) -> Result<ScheduleState> {
         Err(StoreError::not_offered("schedules"))
     }
 
-    /// Applies a rule to the rows of a key, which may change only those that hold no lease or
-    /// block. It is applied again after a concurrent change, and once on each server of a quorum.
+    /// Applies a rule to the rows of a key. The rule may change only rows that hold no lease or
+    /// block. It runs again after a concurrent change, and once on each server of a quorum.
     #[doc(hidden)]
     fn amend(&mut self, _key: &Key, _rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
         Err(StoreError::not_offered("alerts"))
     }
 
-    /// Returns what a key remembers of `--once` and `--order`, as each server of a quorum has it.
+    /// Returns a key's marks for `--once` and `--order`, from each server of a quorum.
     #[doc(hidden)]
     fn marks(&mut self, _key: &Key) -> Result<Vec<Mark>> {
         Ok(Vec::new())
@@ -141,7 +141,7 @@ pub trait Store: Debug + Send {
 
     /// Tries to end a run with one commit: applies a rule to the records of its key, releases the
     /// lease, and adds the entry with its context to the history. Returns whether the lease has
-    /// ended. If not, any part of the rest may have been done, and the caller takes each step singly.
+    /// ended. If not, the other steps may be partly done, and the caller runs each step separately.
     #[doc(hidden)]
     fn release_with_records(
         &mut self,
@@ -181,8 +181,8 @@ pub trait Store: Debug + Send {
         Err(StoreError::not_offered("a history"))
     }
 
-    /// Does the same for the next page of `span`, in a time that does not depend on the size
-    /// of the history. The query's limit applies to this page.
+    /// Like `history`, but reads only the next page of `span`, in a time that does not depend on
+    /// the size of the history. The query's limit applies to this page.
     fn history_page(&mut self, _query: &Query, _span: Span) -> Result<HistoryPage> {
         Err(StoreError::not_offered("a history"))
     }
@@ -208,7 +208,7 @@ pub trait Store: Debug + Send {
         Ok(HashMap::new())
     }
 
-    /// Adds its context to the entry of a run.
+    /// Adds a run's context to its history entry.
     #[doc(hidden)]
     fn keep_context(&mut self, _grant: &Grant, _context: &RunContext) -> Result<()> {
         Ok(())
@@ -224,7 +224,7 @@ pub trait Store: Debug + Send {
     /// that are older than `keep`, but never its last success.
     fn set_retention(&mut self, _keep: Duration) {}
 
-    /// Does the same, but only if the store was created with trimming enabled, or after
+    /// Like `set_retention`, but only if the store was created with trimming enabled, or after
     /// [`enable_trimming`](Store::enable_trimming).
     #[doc(hidden)]
     fn set_retention_if_enabled(&mut self, _keep: Duration) {}
@@ -268,8 +268,8 @@ pub trait Store: Debug + Send {
         Ok(Initialized::Unchanged)
     }
 
-    /// Returns a finding about the columns, tables or indexes that are missing, although locks
-    /// work. [`init`](Store::init) succeeds without some that it cannot add. Changes nothing.
+    /// Returns a finding about missing columns, tables or indexes that locks can work without.
+    /// [`init`](Store::init) may succeed even if it cannot add some of them. Changes nothing.
     #[doc(hidden)]
     fn pending_upgrade(&mut self) -> Result<Option<Finding>> {
         Ok(None)
@@ -319,8 +319,9 @@ pub trait Store: Debug + Send {
     /// connection to a server that has few left.
     fn rest(&mut self) {}
 
-    /// Lets the next call send a password that the server has refused a moment ago. Otherwise such a
-    /// password rests for some seconds, because servers lock an account after a few refusals.
+    /// Lets the next call send a password that the server has just refused. Normally such a
+    /// password is not retried for several seconds, because servers lock an account after a few
+    /// refusals.
     #[doc(hidden)]
     fn forget_refusals(&mut self) {}
 
@@ -339,9 +340,10 @@ pub trait Store: Debug + Send {
 /// Makes a server cancel a call. A client that just disconnects leaves a blocked
 /// statement behind, which may be executed when nobody waits for it.
 pub trait Canceller: Debug + Send {
-    /// Tries once, within the store's limit for a connection. The cancelled call returns its
-    /// outcome only after the server has ended it, so that the next call sees all its effects,
-    /// unless that takes most of a second. A wait that has not begun to sleep no longer does.
+    /// Tries once to cancel the call, within the store's connect timeout. The cancelled call
+    /// returns only after the server has ended it, so that the next call sees all its effects. It
+    /// stops waiting for the server after most of a second. A wait that is not yet asleep skips its
+    /// sleep.
     fn cancel(&self);
 }
 

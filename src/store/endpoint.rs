@@ -68,7 +68,7 @@ pub trait Endpoint: Debug + Send + Sync {
     /// Returns a store that connects at its first call.
     fn open(&self, limits: Limits) -> Box<dyn Store>;
 
-    /// Does the same for a caller that may be content with a replica's rows.
+    /// Like `open`, for a caller that may accept rows from a replica.
     #[doc(hidden)]
     #[expect(
         private_interfaces,
@@ -80,8 +80,8 @@ pub trait Endpoint: Debug + Send + Sync {
 
     /// Returns the kind of store and its place, such as `mysql at db:3306`, without a login.
     ///
-    /// Messages show it. A host's files and sockets are named after its checksum, and processes of
-    /// different versions have to find the same ones, so the text must not change.
+    /// Messages show this text. It must not change, because a host's files and sockets are named
+    /// after its checksum, and processes of different versions have to agree on those names.
     #[doc(hidden)]
     fn identity(&self) -> String {
         format!("{self:?}")
@@ -93,8 +93,9 @@ pub trait Endpoint: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// Returns when network latency stops explaining an unanswered call: at least `timeout`
-    /// after it was `asked`. Returns `None` while a store of this endpoint is logging in.
+    /// Returns when a call sent at `asked` has gone unanswered for longer than network latency
+    /// explains: at least `timeout` later. Returns `None` while a store of this endpoint is logging
+    /// in.
     #[doc(hidden)]
     fn overdue_at(&self, asked: Tick, timeout: Duration) -> Option<Tick> {
         Some(asked + timeout)
@@ -110,7 +111,7 @@ pub trait Endpoint: Debug + Send + Sync {
         self.offers().schema.map(str::to_owned)
     }
 
-    /// Returns the lock table, quoted for the job's own SQL, if that can reach the store.
+    /// Returns the lock table's quoted name, if the job's own SQL can reach the store.
     fn table(&self) -> Option<String> {
         None
     }

@@ -11,14 +11,14 @@ pub(crate) enum AnyField {
 }
 
 impl AnyField {
-    /// Returns all of them, in the order of `dblock config show`.
+    /// Returns all settings, in the order of `dblock config show`.
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         let public = Field::ALL.into_iter().map(Self::Public);
         let extras = Extra::TLS.into_iter().chain(Extra::LIBPQ);
         public.chain(extras.map(Self::Extra))
     }
 
-    /// Returns the one with this name, leaving out the extras of PostgreSQL.
+    /// Returns the setting with this name, unless it is a PostgreSQL-only extra.
     pub(crate) fn named(name: &str) -> Option<Self> {
         let extra = || Extra::named(name, &Extra::TLS).map(Self::Extra);
         Field::named(name).map(Self::Public).or_else(extra)
@@ -150,7 +150,7 @@ pub(crate) enum Extra {
 }
 
 impl Extra {
-    /// Those of every store on a server.
+    /// The TLS settings, which every store on a server accepts.
     pub(crate) const TLS: [Self; 6] = [
         Self::SslCapath,
         Self::SslCrl,
@@ -160,7 +160,7 @@ impl Extra {
         Self::TlsVersion,
     ];
 
-    /// Those of PostgreSQL.
+    /// The settings that only PostgreSQL accepts.
     pub(crate) const LIBPQ: [Self; 8] = [
         Self::ApplicationName,
         Self::ChannelBinding,
@@ -191,7 +191,7 @@ impl Extra {
         }
     }
 
-    /// Returns the one of `known` with this name, however clients spell it.
+    /// Finds the setting with this name in `known`, accepting other clients' spellings.
     pub(crate) fn named(name: &str, known: &[Self]) -> Option<Self> {
         let name = normalise(name).replace("sslcrldir", "sslcrlpath");
         known

@@ -17,7 +17,7 @@ pub(super) type UrlFields = Vec<(Field, String)>;
 /// Gives the current user and password for a later login.
 #[derive(Clone)]
 pub(crate) struct LoginSource {
-    /// Whether the first login needs it, too.
+    /// Whether the source is a command, which has to run for the first login too.
     pub(crate) is_command: bool,
     /// Takes a time limit if the login is urgent.
     pub(crate) read: Arc<dyn Fn(Option<Duration>) -> Result<Fields> + Send + Sync + RefUnwindSafe>,
@@ -37,7 +37,8 @@ pub struct Fields {
     values: BTreeMap<AnyField, FieldValue>,
     /// Per-host passwords, used if none is given. Set after the sources are merged.
     pub(crate) passwords: Passwords,
-    /// The user and password to try if the server refuses these. Set after the merge, too.
+    /// The fallback user and password, tried if the server refuses the login in `values`. Set after
+    /// the sources are merged.
     pub(crate) other_login: Option<Box<Fields>>,
     pub(crate) login_source: Option<LoginSource>,
 }

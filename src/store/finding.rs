@@ -43,7 +43,7 @@ pub(crate) const ORIGIN: &str = "origin";
 /// The name of the check of the history's size.
 pub(crate) const GROWTH: &str = "growth";
 
-/// The name of the check that runs trim the history. It matters only if `history-keep` is set.
+/// The name of the check of whether runs trim the history. It matters only with `history-keep`.
 pub(crate) const TRIMMING: &str = "trimming";
 
 /// The name of the check that a key-value server keeps its data across a crash.

@@ -10,10 +10,10 @@ use crate::records::RunDetails;
 pub(crate) enum Retention {
     #[default]
     Forever,
-    /// They delete what is older than this.
+    /// Runs delete history that is older than this.
     Limited(Duration),
-    /// The same, but only in a store that is marked for it. Earlier versions promised that
-    /// entries stay until `dblock gc`.
+    /// Like `Limited`, but only in a store that has trimming enabled. Earlier versions promised
+    /// that entries stay until `dblock gc`.
     IfEnabled(Duration),
 }
 
@@ -33,7 +33,7 @@ impl Retention {
 pub struct Span {
     /// The earliest end of an entry, in milliseconds since 1970 UTC.
     pub from: i64,
-    /// The latest one.
+    /// The latest end of an entry, in milliseconds since 1970 UTC.
     pub to: i64,
     /// Whether the latest page comes first.
     pub backwards: bool,
@@ -83,7 +83,7 @@ pub struct Recent {
     pub successes: Vec<Entry>,
 }
 
-/// What the history has about a run beside its entry, where the tables have columns for it.
+/// Extra facts about a run, stored with its history entry if the table has columns for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RunContext {
     /// The due time of a scheduled run, as in RFC 3339.

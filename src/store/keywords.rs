@@ -2,7 +2,7 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// The keywords that such a string is recognised by, if it begins with one.
+/// A text counts as a connection string if it begins with one of these keywords.
 const USUAL: [&str; 6] = ["host", "dbname", "user", "port", "password", "sslmode"];
 
 /// Returns the URL with the same meaning, or `None` if the text is no such string.

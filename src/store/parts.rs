@@ -71,12 +71,12 @@ pub(super) trait Records {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool>;
     /// Tells the store that its next call is seconds away. Hundreds of starts may be polling, so
-    /// a server with few connections needs this one back.
+    /// the store should disconnect from a server that allows few connections.
     fn pause_until_next_poll(&mut self);
     fn retire(&mut self, key: &Key) -> Result<bool>;
 }
 
-/// What a rule is applied for. A store may save work on the second kind.
+/// Why a rule is applied. A store may save work for `EndOfRun`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Amendment {
     /// The caller acts on the answer, so the rule needs the latest rows and the exact time.

@@ -36,7 +36,8 @@ impl Secret {
         }
     }
 
-    /// Refuses a part of a URL that has swallowed a password, because messages may show it.
+    /// Rejects a part of a URL that contains a password parameter because of a wrong separator.
+    /// Messages may show that part, and would leak the password.
     pub(super) fn reject_in(text: &str) -> Result<(), &'static str> {
         if password_in_parameter(text.as_bytes()).is_some() {
             return Err("write '?' before the first parameter, and '&' before the others");

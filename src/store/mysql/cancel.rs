@@ -27,8 +27,9 @@ impl PacketInFlight {
         packet
     }
 
-    /// Returns whether a statement that sleeps may be sent. It is announced first, so that a
-    /// canceller either is seen here or finds the statement on its way.
+    /// Returns whether a statement that sleeps may be sent. To avoid a race, the statement is
+    /// announced first: either this call sees the cancellation, or the canceller sees the
+    /// statement.
     pub(super) fn may_sleep(&self, open: &Connection, statement: &str) -> bool {
         let packet = self.announce(open, statement);
         let is_cancelled = self.is_cancelled.load(SeqCst);
@@ -92,8 +93,8 @@ impl SentPacket {
     }
 }
 
-/// Ends a client's connection through a second one to the same peer, because on another
-/// server the number belongs to somebody else.
+/// Kills a client's connection from a second connection. Both must go to the same peer, because on
+/// another server the connection id belongs to a different client.
 #[derive(Debug)]
 pub(super) struct ClientCanceller {
     pub(super) database: Database,

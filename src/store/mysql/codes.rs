@@ -5,8 +5,8 @@
 pub(super) enum Meaning {
     /// Not executed, but a retry may succeed soon.
     Again,
-    /// The same, because something blocks it. That may be permanent on a member that has lost
-    /// its group and cannot commit.
+    /// Not executed because something blocks the statement, but a retry may succeed soon. The
+    /// blockage may be permanent on a member that has lost its group and cannot commit.
     Held,
     /// It may have been executed.
     Unknown,

@@ -44,9 +44,10 @@ fn is_vitess(version: &str) -> bool {
     version.ends_with("-vitess") || version.ends_with("-planetscale")
 }
 
-/// Logs in through the usual socket where `localhost` has refused the login over TCP, as it
-/// does for an account with `unix_socket`. Locks in another server would exclude nobody, so
-/// the port must be that server's, and one that is merely down is never replaced.
+/// Falls back to the usual socket if `localhost` has refused the login over TCP, as it does for an
+/// account with `unix_socket`. Locks on a different server would exclude nobody, so the server
+/// behind the socket must listen on the same port, and there is no fallback if the port is merely
+/// unreachable.
 fn by_usual_socket(
     database: &Database,
     dial: &Dial<'_>,
@@ -76,8 +77,8 @@ fn by_usual_socket(
     Err(failure)
 }
 
-/// Logs in over TCP where the socket has refused the login, if the server behind the port has
-/// that socket. Also if there is no socket, and the settings name a port beside it.
+/// Falls back to TCP in two cases: the login over the socket was refused, and the server behind the
+/// port owns that socket; or the socket does not exist, and the settings also name a port.
 fn by_port(
     database: &Database,
     dial: &Dial<'_>,

@@ -32,7 +32,7 @@ pub(super) struct Database {
     pub(super) name: String,
     /// The sockets that `localhost` may mean to MySQL's clients.
     pub(super) sockets: Vec<String>,
-    /// What version 0.1 connects to in place of the socket, because TLS is required.
+    /// The fallback port if TLS is required on a socket. Version 0.1 connects to this port instead.
     pub(super) port: Option<Port>,
     pub(super) public_key: ServerKey,
     /// Whether a user-level lock protects each lease.
@@ -67,7 +67,8 @@ impl Database {
             Some(named) => vec![named.to_owned()],
             None => USUAL_SOCKETS.map(str::to_owned).into(),
         };
-        // A socket needs no TLS, and the settings for other servers must not make it need any.
+        // A socket needs no TLS, so TLS settings that are meant for other servers must not turn it
+        // on.
         let mut plain = fields.clone();
         for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
             plain.remove(extra);

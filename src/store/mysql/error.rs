@@ -124,8 +124,8 @@ pub(super) fn at_login(error: &Error, server: &Server, encrypted: bool) -> Failu
     Failure { error, cause }
 }
 
-/// Explains the errors that only a login can interpret. On a connection in use, they do not
-/// show what the server has done.
+/// Explains errors whose meaning is clear only during a login. On an established connection, they
+/// do not show what the server has executed.
 fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
     use DriverError::{PacketOutOfSync, Protocol41NotSet, UnexpectedPacket};
     // Such as the X Protocol on port 33060.
@@ -151,7 +151,7 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
                  only over a socket or to a verified server: set ssl-ca"
             ))
         }
-        // To hide whether an account exists, MySQL names a plugin for a missing one, too.
+        // To hide whether an account exists, MySQL names a plugin even for an unknown account.
         Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) => {
             let account = server.user.as_ref().map(|name| format!(" '{name}'"));
             let account = account.unwrap_or_default();
@@ -170,7 +170,8 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
     })
 }
 
-/// The server reports an account's unmet requirement like a wrong password.
+/// Returns advice after "access denied". The server sends that error both for a wrong password and
+/// for an unmet requirement of the account, such as TLS.
 fn password_advice(server: &Server, encrypted: bool) -> String {
     let Some(password) = &server.password else {
         return String::new();

@@ -11,7 +11,7 @@ use crate::store::{Finding, Result, StoreError};
 /// while any session sends a four-byte character.
 pub(super) const SESSIONS: &str = "information_schema.processlist";
 
-/// The same from MySQL's performance schema, which may be disabled.
+/// The sessions according to MySQL's performance schema, which may be disabled.
 pub(super) const SESSIONS_OF_MYSQL: &str = "(SELECT thread_id, processlist_id AS id, \
      processlist_user AS user, processlist_host AS host, processlist_command AS command, \
      processlist_time AS time, processlist_info AS info FROM performance_schema.threads)";
@@ -85,7 +85,7 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
         let answer = client.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"));
         answer.map(|answer| answer.unwrap_or_default().cell(0).unwrap_or(0_u64))
     };
-    // An account without PROCESS sees none.
+    // An account without PROCESS sees no replicas.
     let replicas = |sessions| format!("{sessions} AS sessions WHERE command LIKE 'Binlog Dump%'");
     facts.replicas = count(&replicas(SESSIONS))?.max(count(&replicas(SESSIONS_OF_MYSQL))?);
     facts.triggers = count(TRIGGERS)?;

@@ -18,9 +18,9 @@ pub(super) struct ServerFacts {
     pub(super) has_source: bool,
     /// The account's privileges on the whole server, such as `PROCESS`.
     pub(super) global_privileges: Vec<String>,
-    /// dblock's own setting.
+    /// dblock's `connect-timeout`, not the server's variable.
     pub(super) connect_timeout: Duration,
-    /// Its view of its replication group, if it is a member of one.
+    /// The server's view of its replication group, if it belongs to a group.
     pub(super) member: Option<Member>,
     /// Number of triggers on the lock table.
     pub(super) triggers: u64,

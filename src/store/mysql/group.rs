@@ -1,24 +1,24 @@
 //! The settings for a member of a MySQL replication group.
 //!
-//! The group refuses two writes of one row, so it excludes two holders of one slot by itself. That
-//! is not enough in two cases. A member that is behind does not show the other slots of a key as
-//! they are. And a member that has restarted accepts any write until it has joined its group.
+//! The group rejects conflicting writes to one row, which already prevents two holders of one slot.
+//! That is not enough in two cases: a lagging member returns stale rows for a key's other slots,
+//! and a restarted member accepts any write until it has rejoined its group.
 
 /// What a packet needs of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum GroupNeed {
     #[default]
     Nothing,
-    /// It has to be online. It may be behind, because a write must not wait.
+    /// The member has to be online. It may lag, because a write must not wait.
     Online,
-    /// It also has to apply all earlier commits of the group before each statement.
+    /// The member has to be online, and apply the group's earlier commits before each statement.
     Latest,
 }
 
 /// Whether a server belongs to a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Group {
-    /// The assumption until a server objects: it does not.
+    /// The server is assumed to be in no group, until it rejects the session settings.
     #[default]
     Unlikely,
     Member,
@@ -26,11 +26,11 @@ pub(super) enum Group {
     Unsupported,
 }
 
-/// Part of the error to the settings from a member, which needs [`Group::Member`].
+/// Marks the error with which a member rejects the session settings. Retry with [`Group::Member`].
 pub(super) const HAS_GROUP: &str = "THE_SETTINGS_OF_A_GROUP";
 
-/// Naming the plugin's variable would be an error on a server without it. The table takes a
-/// millisecond to read, which a server without GTIDs is spared.
+/// The condition for a group member. It queries a table, because naming the plugin's variable is an
+/// error without the plugin. The query takes a millisecond, so a server without GTIDs skips it.
 const IS_MEMBER: &str = "@@global.gtid_mode='ON' AND EXISTS (SELECT 1 FROM \
     performance_schema.global_variables WHERE VARIABLE_NAME='group_replication_group_name' AND \
     VARIABLE_VALUE<>'')";
@@ -38,13 +38,14 @@ const IS_MEMBER: &str = "@@global.gtid_mode='ON' AND EXISTS (SELECT 1 FROM \
 /// Needs no privilege, and fails with error 1123 on a member that is not online.
 const ONLINE_CHECK: &str = "group_replication_get_communication_protocol()";
 
-/// Adds waiting before a statement to the server's own level.
+/// The server's consistency level plus `BEFORE`, so that a statement waits for earlier commits.
 const WAITING_LEVEL: &str = "IF(@@global.group_replication_consistency LIKE '%AFTER',\
     'BEFORE_AND_AFTER','BEFORE')";
 
 impl Group {
-    /// Returns the value for `sql_mode`, which is `mode` unless the packet has to fail there, and
-    /// further settings. Asking first would cost every other MySQL a round trip.
+    /// Returns the expression for `sql_mode`, and further settings. The expression yields `mode`,
+    /// or fails to abort the packet. A separate query would cost servers without a group a round
+    /// trip.
     pub(super) fn settings(self, need: GroupNeed, mode: String) -> (String, String) {
         let level = |value| format!(", group_replication_consistency={value}");
         let if_online = || format!("IF({ONLINE_CHECK} IS NULL,'{HAS_GROUP}',{mode})");

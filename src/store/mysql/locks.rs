@@ -12,10 +12,11 @@ use crate::store::sql::{Assignment, LockTable, Packet, Success, is_for_a_job};
 /// clients that use the counter at the same time may get it as well.
 pub(super) const NO_TOKEN: &str = "1467";
 
-/// Locks a slot's row and makes a `change` to it, or inserts an obsolete one without an owner. An
-/// INSERT takes the exclusive lock at once, where others would deadlock. Its token is the current
-/// time in microseconds, even if the row exists: this raises the server's counter, so that tokens
-/// rise even after a failover that lost commits, TRUNCATE or an old dump.
+/// Locks a slot's row and applies `change` to it, or inserts an obsolete row without an owner. An
+/// INSERT takes the exclusive lock at once, whereas other statements would deadlock. The INSERT
+/// supplies the current time in microseconds as the token. This raises the server's counter even if
+/// the row exists, so tokens rise after a failover that lost commits, TRUNCATE or restoring an old
+/// dump.
 fn lock_row(key: &Key, slot: u16, change: &str) -> String {
     let key = SQL.text(key.as_str());
     format!(
@@ -26,11 +27,12 @@ fn lock_row(key: &Key, slot: u16, change: &str) -> String {
     )
 }
 
-/// How a shared grant locks the row of an exclusive one, before it takes its own slot. A token is
-/// drawn before the commit: without a common row, one of the two could draw its token, stall, and
-/// be granted after the other has come and gone.
+/// The statements with which a shared grant locks the exclusive slot's row before it takes its own
+/// slot. Tokens are allocated before the commit. Without a common row lock, a reader or writer
+/// could get its token, stall, and be granted after the other has acquired and released the key.
 pub(super) struct WriterExclusion {
-    /// Fails if a writer holds the key. Its fence would keep the reader waiting for a refusal.
+    /// Fails if a writer holds the key. Otherwise the reader would block on the writer's fence,
+    /// only to be refused afterwards.
     pub(super) check: String,
     /// The start of the grant's transaction.
     pub(super) statements: [String; 3],

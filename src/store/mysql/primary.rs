@@ -1,8 +1,9 @@
 //! Finding the host that accepts writes.
 //!
-//! Waiting for a replica to refuse is not enough. It answers every read, however far behind it is,
-//! and `read_only` does not bind an account with all privileges. So the settings of each packet
-//! fail on a read-only server, before any statement is executed.
+//! It is not enough to wait for a replica to refuse a statement. A replica answers every read,
+//! however far it lags, and `read_only` does not apply to an account with all privileges. So each
+//! packet's session settings are made to fail on a read-only server, before any statement is
+//! executed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,16 +17,16 @@ use crate::store::{ReplicaReads, StoreError};
 pub(super) const IS_READ_ONLY: &str = "CONCAT(@@global.read_only) NOT IN ('0','OFF') \
     OR CONCAT(@@global.innodb_read_only) NOT IN ('0','OFF')";
 
-/// Part of the error to the settings from a read-only server.
+/// Marks the error with which a read-only server rejects the session settings.
 pub(super) const NEEDS_PRIMARY: &str = "A_SERVER_THAT_ACCEPTS_WRITES";
 
-/// Returns whether an error to the settings says that the server is read-only.
+/// Returns whether the session settings have failed because the server is read-only.
 pub(super) fn is_from_replica(error: &MySqlError) -> bool {
     error.code == 1231 && error.message.contains(NEEDS_PRIMARY)
 }
 
-/// Returns whether an error to the settings may mean that a server or a proxy cannot evaluate
-/// [`IS_READ_ONLY`]. A temporary error must not count, because a replica can have one too.
+/// Returns whether the session settings may have failed because a server or a proxy cannot evaluate
+/// [`IS_READ_ONLY`]. A temporary error must not count, because a replica can return one too.
 pub(super) fn rejects_question(error: &MySqlError) -> bool {
     // Bad syntax, a proxy's own error, a forbidden command, an unknown variable, a missing
     // privilege, an unsupported feature, a variable of another scope.

@@ -1,8 +1,8 @@
 //! MySQL's client/server protocol: greeting, TLS, login, and packets of statements.
 //!
-//! The driver's library parses and builds the packets. Their order is here, because
-//! the driver's own connection decides on TLS before it has read the greeting, and has
-//! no time limit for a whole login.
+//! The driver's library parses and builds the packets. This module drives the exchange, because the
+//! driver's own connection decides on TLS before it has read the greeting, and has no time limit
+//! for a whole login.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Packets {
         stream: Stream,
         dial: &Dial<'_>,
     ) -> Result<(Self, HandshakePacket<'static>)> {
-        // These grow on demand. The library's own would map 8 MiB for each connection.
+        // These buffers grow on demand. The library's defaults would map 8 MiB per connection.
         let input = BytesMut::with_capacity(8 << 10);
         let output = BytesMut::new();
         let mut packets = Self {
@@ -126,7 +126,7 @@ impl Packets {
             .then_some(der)
     }
 
-    /// Reads a packet. One that reports an error is an error.
+    /// Reads a packet, and returns an ERR packet as an error.
     fn read(&mut self) -> Result<Vec<u8>> {
         let mut packet = Vec::new();
         if !self.framed.next_packet(&mut packet)? {
@@ -171,7 +171,7 @@ impl Packets {
         self.is_encrypted() || matches!(peer, Peer::Socket(_))
     }
 
-    /// Returns whether the server is known to be the right one, too.
+    /// Returns whether the connection is a Unix socket, or uses TLS with a verified server.
     fn is_authentic(&self, dial: &Dial<'_>) -> bool {
         let is_verified = dial.server.tls.verifies() && self.unverified().is_none();
         (self.is_encrypted() && is_verified) || matches!(dial.peer, Peer::Socket(_))
@@ -226,7 +226,7 @@ impl AuthMethod {
     fn of_greeting(greeting: &HandshakePacket<'_>) -> Self {
         let plugin = match greeting.auth_plugin() {
             Some(AuthPlugin::CachingSha2Password) => AuthPlugin::CachingSha2Password,
-            // The server asks for another one if the account needs it.
+            // The server asks to switch plugins if the account needs a different plugin.
             _ => AuthPlugin::MysqlNativePassword,
         };
         let challenge = greeting.nonce();
@@ -309,7 +309,7 @@ impl Connection {
                 ([0xfe, request @ ..], _) => {
                     method = AuthMethod::parse(request)?;
                     match method.plugin {
-                        // It first sends its parameters.
+                        // With PARSEC, the server has to send its parameters first.
                         AuthPlugin::MariadbParsec { .. } => Vec::new(),
                         AuthPlugin::MysqlClearPassword if packets.is_authentic(dial) => {
                             [password.unwrap_or_default().as_bytes(), &[0]].concat()

@@ -18,11 +18,11 @@ use crate::store::{Field, Fields, UrlError};
 pub(super) enum ServerKey {
     /// None. The password is sent only over TLS or a Unix socket.
     None,
-    /// The one that a server on this host sends: no network lies in between.
+    /// The key that the server sends, but only if it is on this host, with no network in between.
     RequestedOnLoopback,
-    /// The one that the server sends, unverified.
+    /// The key that the server sends, unverified.
     Requested,
-    /// The one that the user has named.
+    /// The key in `server-public-key-path`.
     Known(Arc<PublicKey>),
 }
 

@@ -1,12 +1,11 @@
 //! Waiting for a key: the table of waiters, which `status` shows, and the queue on the server
 //! in which they sleep.
 //!
-//! `GET_LOCK` wakes waiters and decides nothing. The holder of a key's only slot has
-//! the key's user-level lock, the queue lock. The next waiter in the queue gets it from
-//! there.
+//! `GET_LOCK` only wakes waiters; it never decides who gets the lease. The holder of a key's only
+//! slot holds the key's user-level lock, the queue lock, which then passes to the next waiter.
 //!
-//! The server cannot wake a waiter that has no connection. A waiter on the same host does
-//! that when it is first itself, which costs nothing while the queue stands still.
+//! The server cannot wake a disconnected waiter. Instead, another waiter on the same host wakes it
+//! on reaching the head of the queue. This costs nothing while the queue does not move.
 
 use std::time::Duration;
 
@@ -37,7 +36,8 @@ pub(super) struct Queue {
     shown_as: Option<Owner>,
     /// Whether a waiter behind others has just seen a free slot.
     saw_free: bool,
-    /// How many waiters may keep a connection, once it seems that there are more.
+    /// How many waiters may keep a connection. Set once the queue seems likely to exceed this
+    /// number.
     front: Option<u64>,
 }
 
@@ -176,8 +176,8 @@ impl Queue {
         }
         let first_polls = self.wake_with(client) == Wake::FirstPolls;
         let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
-        // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a
-        // slot free twice takes it. In between, the first one had time to do so.
+        // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a slot
+        // free twice takes it. The first waiter had its chance between the two checks.
         let is_free = far.is_some_and(|far| far.taken < self.slots.into());
         let is_first = view.is_some_and(|at| at.place.ahead == 0);
         let is_left = is_free && (self.saw_free || is_first);

@@ -1,8 +1,8 @@
 //! A user-level lock beside the lease, for `lock=row`.
 //!
-//! The server keeps it until its connection ends, and no clock can end that. So a clock
-//! that is set forward lets nobody else take the lease. This lock alone would not do: it is
-//! free as soon as its connection breaks, and the job still runs then.
+//! The server keeps the lock until its connection ends, whatever the clock says. So setting the
+//! clock forward lets nobody else take the lease. The lock alone is not enough: it is freed as soon
+//! as its connection breaks, while the job is still running.
 //!
 //! A locked row would need an open transaction. A dump would wait for its metadata lock,
 //! with the table of leases locked meanwhile.
@@ -101,12 +101,12 @@ impl RowLock {
         Ok(self.held.is_some())
     }
 
-    /// Tells the server that the holder is alive. If the lock was lost with its connection, or
-    /// another server accepts the writes now, it is taken again unless somebody else has it,
-    /// who then waits for the end of the lease.
+    /// Tells the server that the holder is alive. Retakes the lock if it was lost with its
+    /// connection, or if another server now accepts the writes. A client that has taken the lock
+    /// meanwhile keeps it, and waits for the lease to end.
     ///
-    /// The first step that takes longer than a quarter of a call's limit is the last one: the
-    /// caller has renewed the lease, and must learn of it in time.
+    /// Gives up after any step that takes longer than a quarter of a call's limit, because the
+    /// caller has renewed the lease and must learn of the renewal in time.
     pub(super) fn keep(&mut self, grant: &Grant, ttl: Ttl) {
         let name = name(&grant.key, grant.slot);
         let limit = self.limits.call / 4;
@@ -160,7 +160,7 @@ impl RowLock {
 
     pub(super) fn release(&mut self) {
         if let Some((mut connection, name)) = self.held.take() {
-            // The end of the connection would do it too, a moment later.
+            // Closing the connection would release the lock too, but a moment later.
             connection.query(&format!("DO RELEASE_LOCK({name})")).ok();
         }
     }

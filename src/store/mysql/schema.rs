@@ -42,7 +42,7 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
         .replace(". Replace the names.", ".")
         .replace("-- CREATE USER", &format!("{escapes}CREATE USER"))
         .replace("-- GRANT", "GRANT");
-    // Neither name may be searched for the other's placeholder.
+    // Substitute the names separately, because each may contain the other's placeholder.
     let parts = template.split("'USER'@'HOST'");
     let granted =
         Vec::from_iter(parts.map(|part| part.replace("`DATABASE`", &database))).join(&account);
@@ -96,7 +96,7 @@ struct Column {
     name: String,
     /// The type and attributes, without the comment.
     definition: String,
-    /// The same in upper case.
+    /// `definition` in upper case.
     capitals: String,
 }
 
@@ -217,7 +217,7 @@ impl Missing {
         row
     }
 
-    /// Returns advice about them, if there are any.
+    /// Returns advice about the missing columns, if there are any.
     pub(super) fn advice(&self) -> Option<String> {
         (!self.is_empty()).then(|| {
             let names = self.0.join(", ");
@@ -407,7 +407,7 @@ pub(super) fn check_tokens(client: &mut ReconnectingClient) -> Result<()> {
     ))
 }
 
-/// From here on, the next grants would use up the tokens.
+/// The counter value at which the table counts as out of tokens, because so few are left.
 const LAST_TOKEN: u64 = u64::MAX - 1000;
 
 fn check_version(found: Option<u32>) -> Result<(), String> {
@@ -526,7 +526,7 @@ mod tests {
         assert_eq!(check_table(&TABLES[0], &TABLES[0]), Ok(()));
     }
 
-    /// A dblock of an earlier version does not write them.
+    /// A dblock of an earlier version does not write the new columns.
     #[test]
     fn new_columns_need_no_value() {
         // The columns of version 1.

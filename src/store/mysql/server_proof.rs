@@ -1,5 +1,5 @@
-//! How MariaDB 11.4 and later vouch for a self-signed certificate: the end of the login has a
-//! hash of it and of what the server stores of the password. Pure.
+//! How MariaDB 11.4 and later authenticate a self-signed certificate: the last packet of the login
+//! contains a hash of the certificate and of the server's stored form of the password. Pure.
 
 use curve25519_dalek::EdwardsPoint;
 use mysql_common::packets::AuthPlugin;

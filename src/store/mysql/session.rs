@@ -44,8 +44,8 @@ pub(super) fn session(
         let is_preset = lacks.wsrep.only(&format!("OR {is_preset}"));
         mode = format!("IF(0{is_preset},'{PRESET_CLOCK}',{mode})");
     }
-    // Likewise, a MySQL with Galera stops here, before it answers from old data. Asking
-    // first would cost every other MySQL a round trip.
+    // Likewise, the settings fail on a MySQL with Galera, before it can return stale data. A
+    // separate query would cost every other MySQL a round trip.
     if lacks.wsrep == Wsrep::IfMariadb {
         mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
     }
@@ -73,14 +73,14 @@ pub(super) const ROLLBACK: &str = "/* dblock */ ROLLBACK AND NO CHAIN NO RELEASE
 /// Whether a server executes more than SET and SHOW.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Node {
-    /// It does, as far as is known.
+    /// The server executes all statements, as far as is known.
     Ready,
     /// It is a node that has lost its Galera cluster, and refuses even ROLLBACK.
     Unready,
 }
 
-/// Part of the error to [`session`] if the session's time is not the server's.
-/// [`OWN_CLOCK`] must come first then.
+/// Marks the error with which [`session`] fails if the session's time is not the server's. Send
+/// [`OWN_CLOCK`] before retrying.
 pub(super) const PRESET_CLOCK: &str = "THE_TIME_OF_THE_SERVER";
 
 /// Gives a session the server's time, from the next packet on.
@@ -89,10 +89,9 @@ pub(super) const OWN_CLOCK: &str = "SET SESSION timestamp=DEFAULT";
 /// Settings that a server refuses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lacks {
-    /// The session's time. A server that forbids it has no session with a preset
-    /// time.
+    /// Setting the session's time. On a server that forbids this, no session has a preset time.
     pub(super) clock: bool,
-    /// The question whether it is read-only.
+    /// The check of whether the server is read-only.
     pub(super) read_only: bool,
     pub(super) wsrep: Wsrep,
     pub(super) group: Group,
@@ -101,7 +100,7 @@ pub(super) struct Lacks {
 /// Whether a server has the variables of Galera. Naming one that it lacks is an error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Wsrep {
-    /// The assumption until a server objects: MariaDB has them, and MySQL does not.
+    /// Assumed until a server rejects the settings: MariaDB has the variables, and MySQL does not.
     #[default]
     IfMariadb,
     Present,
@@ -123,7 +122,8 @@ impl Wsrep {
 const MYSQL_WITH_GALERA: &str = "@@version_comment LIKE '%XtraDB Cluster%' \
      OR @@version_comment LIKE '%wsrep%' OR @@version_comment LIKE '%Galera%'";
 
-/// Part of the error to [`session`] from such a build, which needs [`Wsrep::Present`].
+/// Marks the error with which [`session`] fails on MySQL with Galera. Retry with
+/// [`Wsrep::Present`].
 pub(super) const HAS_GALERA: &str = "THE_SETTINGS_OF_GALERA";
 
 /// Returns an expression that is null on a Galera node, and `call` elsewhere.

@@ -7,18 +7,20 @@ use super::server_address::Peer;
 use crate::store::{Field, Fields, LoginSource, Passwords, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
-/// The advice if the server refuses a login that it has accepted, and the source has no other.
+/// The advice if the server refuses credentials that it accepted earlier, and the source still has
+/// them.
 const UNCHANGED: &str = "this login worked earlier: if the password has changed, update its \
                          file, or set password-command";
 
 /// For this long after the settings were read, a first login does not read them again.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// How long a refused password is left alone. Servers lock an account after a few failures.
+/// How long to wait before retrying a refused password. Servers lock an account after a few
+/// failures.
 const REST_AFTER_REFUSAL: Duration = Duration::from_secs(10);
 
-/// How many different passwords are tried in that time. A command may print a new token at
-/// each call.
+/// How many different passwords are tried within `REST_AFTER_REFUSAL`. A command may print a new
+/// token at each call.
 const REFUSALS_MAX: usize = 3;
 
 #[derive(Clone, PartialEq, Eq)]
@@ -29,7 +31,7 @@ pub(super) struct Credentials {
 }
 
 impl Credentials {
-    /// Returns those of some settings, the likelier first.
+    /// Returns the credentials in `fields`: the main login first, then any fallback.
     fn of(fields: &Fields) -> Vec<Self> {
         let one = |fields: &Fields| Self {
             user: fields.get(Field::User).map(str::to_owned),
@@ -55,7 +57,7 @@ pub(super) struct Keyring {
 /// The credentials to try for one login, in order.
 pub(super) struct Candidates {
     pub(super) all: Vec<Credentials>,
-    /// What to add if the server refuses them all.
+    /// The text to append to the error if the server refuses all candidates.
     pub(super) remark: Option<String>,
 }
 
@@ -94,7 +96,7 @@ impl Keyring {
         self.candidates_after(source.map(|source| (source.read)(limit)))
     }
 
-    /// Does the same with what has been read ahead, if anything has.
+    /// Like `candidates`, but uses the credentials that were read ahead. `None` if there are none.
     pub(super) fn candidates_read_ahead(&self) -> Option<Result<Candidates, StoreError>> {
         let read = (self.source.as_ref()?.read_ahead)()?;
         Some(self.candidates_after(Some(read)))
@@ -151,10 +153,10 @@ struct RefusedLogin {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum PasswordStatus {
     Untried,
-    /// They were refused while others worked. If those are refused now, the server may have caught
-    /// up with the files.
+    /// These credentials were refused, and then others worked. Try these last: if the others now
+    /// fail, the server may have caught up with a password change in the files.
     SecondChoice,
-    /// It is too early to try them again. Contains what the peer has said.
+    /// It is too early to retry these credentials. Contains the peer's error message.
     Resting(String),
 }
 

@@ -66,7 +66,7 @@ pub(crate) struct Dialer {
     pub(crate) is_holding: bool,
     /// Whether the lease keeps its connection between renewals, once that is decided.
     pub(crate) stays_connected: Option<bool>,
-    /// Set during an optional read, which has to end by then and is not worth a login.
+    /// The deadline of a peek in progress. A peek is optional, so it never opens a connection.
     pub(crate) peek_deadline: Option<Tick>,
     /// The latest connection, until it has been reported.
     pub(crate) report: Option<Connected>,
@@ -74,9 +74,10 @@ pub(crate) struct Dialer {
     deadline: Tick,
     /// The hosts that have been read-only since the last success.
     read_only: HashSet<usize>,
-    /// Why a writable host has failed since then.
+    /// The latest transient error from a writable host since the last success.
     writer_error: Option<String>,
-    /// The hosts that the latest connection has tried in vain, unless a call has succeeded since.
+    /// The hosts that failed while the latest connection was being made. Cleared when a call
+    /// succeeds.
     failed_hosts: BTreeMap<usize, StoreError>,
     sleeper: Sleeper,
 }

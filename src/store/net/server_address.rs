@@ -196,7 +196,7 @@ mod tests {
             shown.contains("108 bytes") && shown.contains("107"),
             "{shown}"
         );
-        // One that is not used may be anything.
+        // The path of an unused socket is not validated.
         assert_eq!(address(&[(Host, "a"), (Socket, &long)], false), "a:3306");
     }
 }

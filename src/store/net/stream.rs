@@ -52,8 +52,8 @@ impl Stream {
             deadline,
             room: LONGEST_ANSWER,
         };
-        // A server whose queue was full may have forgotten the connection, and this
-        // side waits for a greeting. A probe finds out.
+        // A server whose listen backlog was full may have dropped the connection while the client
+        // waits for a greeting. A keepalive probe detects this.
         socket.set_keepalive(1, 1);
         Ok(Self { socket, tls: None })
     }

@@ -86,7 +86,7 @@ impl UrlSyntax {
             let Some(field) = self.parameter(&name, || unknown_parameter(query, place))? else {
                 continue;
             };
-            // Of two values for a parameter the last counts, as it always has.
+            // If a parameter is repeated, the last value wins, for backward compatibility.
             let may_repeat = self.parameters.contains(&field);
             let has_other_value = fields
                 .iter()

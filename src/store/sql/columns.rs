@@ -211,7 +211,7 @@ impl Dialect {
         columns
     }
 
-    /// Returns the columns of a lease that begins now, except its token and that time.
+    /// Returns the columns of a lease that begins now, except `token` and `acquired_at`.
     pub(crate) fn lease_columns(&self, request: &Request) -> Vec<Assignment> {
         let (key, slot) = (&request.key, request.slot);
         let terms = &request.terms;

@@ -70,7 +70,8 @@ pub(crate) struct KeyRows {
 }
 
 impl KeyRows {
-    /// Returns `None` if there are no rows, because only they show the time.
+    /// Returns `None` if there are no rows, because the server's time comes as a column of each
+    /// row.
     pub(super) fn read(result: &StatementResult) -> Result<Option<Self>> {
         let found = result.read(read_row)?;
         let Some(&(_, now)) = found.first() else {
@@ -162,8 +163,9 @@ pub(crate) enum Success {
     Replace,
 }
 
-/// Makes an `attempt` that keeps a success, and a second one only if its grant could be used. One
-/// statement that also reads the key's other rows would lock them in MySQL, and could deadlock.
+/// Makes an `attempt` that keeps a success in the slot, then a second attempt that replaces the
+/// success, but only if the resulting grant could be used. A single statement that also read the
+/// key's other rows would lock them in MySQL, and could deadlock.
 pub(crate) fn acquire(
     request: &Request,
     mut attempt: impl FnMut(Success) -> Result<Acquired>,
@@ -184,8 +186,9 @@ pub(crate) fn is_for_a_job(request: &Request) -> bool {
     request.terms.range().contains(&request.slot)
 }
 
-/// Contests a grant if `is_locked` finds a lock of `lock=row` or `lock=session` on a slot of the
-/// other kind. Its holder's row is gone if `gc` has run after a clock jump.
+/// Contests a grant if `is_locked` finds a lock of `lock=row` or `lock=session` on a rival slot: an
+/// exclusive slot for a shared request, or vice versa. The rows alone may not show the rival,
+/// because `gc` deletes its row after a clock jump.
 pub(crate) fn unless_rival_is_locked(
     answer: Acquired,
     request: &Request,
@@ -213,7 +216,7 @@ pub(crate) fn after_grant(error: StoreError) -> StoreError {
 }
 
 /// Returns the age of the rows to delete, if this call is to delete any. One call in 16 deletes a
-/// batch, which outpaces the growth and costs the others nothing.
+/// batch, which outpaces the table's growth and costs the other calls nothing.
 pub(crate) fn age_to_trim(retention: Retention) -> Option<Duration> {
     let limit = retention.limit()?;
     (fastrand::u8(..16) == 0).then_some(limit)

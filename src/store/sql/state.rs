@@ -12,7 +12,7 @@ pub(crate) struct SqlState {
     pub(crate) retention: Retention,
     /// The history entry of an expired predecessor, until it is recorded.
     pub(crate) predecessor: Option<Entry>,
-    /// Whether that entry has had its attempt outside of a renewal or a release.
+    /// Whether recording `predecessor` has been tried outside of a renewal or a release.
     pub(super) has_tried_predecessor: bool,
     pub(crate) has_found_history_full: bool,
     pub(crate) decision: DecidingRead,
@@ -43,8 +43,9 @@ impl SqlState {
     }
 }
 
-/// Returns the entry of the `expired` lease, if there is one. It is written later, but has to end with
-/// the new grant among the `rows`, or the history would show two holders.
+/// Returns the history entry of the `expired` lease, if there is one. The entry is written later,
+/// but its end time must not be after the new grant in `rows`, or the history would show two
+/// holders.
 fn ended_by_takeover(expired: &StatementResult, rows: Option<&StatementResult>) -> Option<Entry> {
     let (old, now) = expired.read(read_row).ok()?.pop()?;
     let old = old.holder(now)?;
@@ -61,7 +62,7 @@ fn ended_by_takeover(expired: &StatementResult, rows: Option<&StatementResult>) 
 #[derive(Debug, Default)]
 pub(crate) struct DecidingRead {
     is_pending: bool,
-    /// The key's rows as the grant has read them after its commit, which can serve as that read.
+    /// The key's rows, read right after the grant's commit. The decision can reuse them.
     rows_at_grant: Option<KeyRows>,
 }
 

@@ -1,8 +1,8 @@
 //! Writes what a rule has changed in the state rows of a key.
 //!
-//! Each write is conditional, and the later ones depend on the earlier: after a conflict, the rule
-//! is applied again to what has been written so far. Where it can, a *chain* sends them all in one
-//! transaction, in which each takes effect only if the one before it has.
+//! Each write is conditional and depends on the writes before it. After a conflict, the rule is
+//! applied again to the rows as written so far. Where possible, the writes are sent as a *chain*:
+//! one transaction in which each write takes effect only if the previous write did.
 
 use super::dialect::assign;
 use super::packet::{Handle, Packet};
@@ -99,7 +99,7 @@ impl StateChange {
         (last, condition)
     }
 
-    /// Returns whether all has been stored, or another host has changed one of the rows.
+    /// Writes the change. Returns `false` if another host has changed a row that was to be written.
     pub(super) fn store<T: LockTable + ?Sized>(&self, table: &mut T) -> Result<bool> {
         if self.writes.len() > 1 && self.can_be_chained() && table.can_combine() {
             return self.store_as_chain(table);
@@ -141,8 +141,8 @@ fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String
     let mut values = sql.claimant_columns(&row.claimant);
     values.extend([
         ("ttl_ms", sql.millis(row.ttl)),
-        // No version shows or obeys a block that has ended, and no `gc` deletes a row
-        // before `keep_until`, even one that knows no schedules.
+        // Store the record as an expired block, which every version hides and ignores. No `gc`
+        // deletes a row before `keep_until`, even in a version without schedules.
         ("state", "'blocked'".to_owned()),
         ("expire_at", "0".to_owned()),
         ("keep_until", i64::MAX.to_string()),

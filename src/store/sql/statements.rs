@@ -12,13 +12,13 @@ use crate::store::{SWEEP, WAITER_FORGOTTEN};
 
 /// Leases, where the server decides. These must agree with [`crate::lock::rules`].
 impl Dialect {
-    /// Matches a row that does not prevent a grant. The differences stay in range
-    /// whatever another program has written.
+    /// Matches a row that does not prevent a grant. The subtraction cannot overflow, whatever
+    /// another program has written.
     pub(crate) fn is_free(&self, success_counts: bool) -> String {
         self.is_free_as("", success_counts)
     }
 
-    /// The same, with a qualifier before each column.
+    /// Like `is_free`, with the qualifier `row` before each column.
     pub(crate) fn is_free_as(&self, row: &str, success_counts: bool) -> String {
         let Self { clock, now, .. } = self;
         let is_open = format!("{row}expire_at<={clock}-{row}delay_ms AND {row}keep_until<={clock}");
@@ -119,8 +119,8 @@ impl Dialect {
         self.upsert(&self.table("lock"), "lock_key,slot", &row, &changes)
     }
 
-    /// Matches the leases and blocks after a position in the primary key. It leaves out the records,
-    /// of which there is one for each key that `--once` has ever had.
+    /// Matches the leases and blocks after a position in the primary key. It leaves out the
+    /// records, because every key ever used with `--once` has a record.
     pub(crate) fn is_lease_after(&self, position: Option<&(Key, u16)>) -> String {
         let shared = SHARED_SLOTS.start;
         let is_lease = format!(

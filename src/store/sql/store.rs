@@ -23,9 +23,9 @@ use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
 pub(crate) struct LastRecords<'a> {
     /// The lease ends only if all of this has been written.
     change: StateChange,
-    /// Whether the lease's terms keep its row. Only the statement for that case is sent.
+    /// Whether the lease's terms keep its row. This selects the statement that ends the lease.
     keeps_row: bool,
-    /// It goes into the run's entry in the history.
+    /// The context to store with the run's history entry.
     pub(crate) context: Option<&'a RunContext>,
 }
 
@@ -78,11 +78,11 @@ pub(in crate::store) trait SqlStore:
     /// version lack some. It waits for no lock.
     const CONTEXT_PROBE: &str;
 
-    /// Whether the server logs a statement that names a missing column. If not, trying the statement
-    /// costs less than that query.
+    /// Whether the server logs a statement that names a missing column. If not, trying the
+    /// statement costs less than running `CONTEXT_PROBE` first.
     const LOGS_ERRORS: bool;
 
-    /// Reads the result of that query.
+    /// Returns whether the result of `CONTEXT_PROBE` shows the column `name`.
     fn has_column(probed: &StatementResult, name: &str) -> bool;
 
     /// Returns as much of a context as the history has columns for.

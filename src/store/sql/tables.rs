@@ -237,7 +237,7 @@ fn lanes(query: &Query) -> impl Iterator<Item = &[Key]> {
 fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Span) -> String {
     let sql = T::SQL;
     let Span { from, to, .. } = span;
-    // Of two lower bounds, SQLite would seek to only one.
+    // Combine the two lower bounds, because SQLite would use only one of them for the index seek.
     let from = match query.since {
         Some(since) => format!("{}({from},{})", sql.greatest, sql.ago(since)),
         None => from.to_string(),

@@ -8,7 +8,7 @@ const CHECK: &str = "schema";
 /// A column, table or index that is missing.
 #[derive(Debug)]
 pub(crate) struct Addition {
-    /// With its table, if it is a column.
+    /// The name, as `table.column` for a column.
     pub(crate) name: String,
     /// The statement that adds it.
     pub(crate) statement: String,
@@ -69,7 +69,7 @@ pub(crate) fn for_administrator(preamble: &[String], additions: &[Addition]) -> 
     )
 }
 
-/// Turns the check of the tables, with its own finding if it has one, into a finding.
+/// Turns the result of the schema check into a finding. A finding in the result is passed through.
 pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> {
     Ok(match found {
         Ok(None) => Finding::fine(CHECK, "the tables are up to date"),
@@ -90,8 +90,8 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
     })
 }
 
-/// Returns the finding for tables that are complete as far as the account can see. The check of
-/// its privileges has the warning.
+/// Returns the finding for tables that are complete as far as the account can see. It is not a
+/// warning, because the privilege check already warns about the `unseen` tables.
 pub(crate) fn partly_checked(unseen: &[&str]) -> Option<Finding> {
     let names = unseen.join(", ");
     let seen = format!("cannot check {names}; the other tables are up to date");

@@ -128,7 +128,8 @@ impl<'a> Certificate<'a> {
         self.fields.iter_extensions().any(|extension| {
             let parsed = extension.parsed_extension();
             let is_unknown = parsed.unsupported() || parsed.error().is_some();
-            // rustls would refuse the others, but it is not asked about such a certificate.
+            // rustls never sees a certificate with a critical policy, so reject its other
+            // disallowed critical extensions here.
             extension.critical
                 && (is_unknown || (self.has_critical_policy() && !may_be_critical(parsed)))
         })
@@ -204,8 +205,9 @@ impl<'a> Certificate<'a> {
         all.filter_map(|name| str::from_utf8(name.as_slice()).ok())
     }
 
-    /// Hashes it with the function of its signature, and at least SHA-256, for channel binding
-    /// (RFC 5929, 4.1). Some signatures, such as Ed25519, name none.
+    /// Hashes the certificate for channel binding (RFC 5929, 4.1), with its signature's hash
+    /// function but at least SHA-256. Some signature algorithms, such as Ed25519, name no hash
+    /// function.
     pub(crate) fn end_point_hash(&self) -> Option<Vec<u8>> {
         let algorithm = &self.fields.signature_algorithm;
         let function = match SignatureAlgorithm::try_from(algorithm) {

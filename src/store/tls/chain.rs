@@ -1,8 +1,8 @@
 //! The chain from a server's certificate to the authorities in `ssl-ca`. Pure.
 //!
-//! rustls does not check a trusted certificate, and cannot read some that are in use, such as
-//! those of version 1. The vendors' clients check every link, so this module finds the chain and
-//! checks that, too. rustls makes the final decision on every chain that it can read.
+//! rustls does not check a trusted certificate itself, and cannot read some certificates in use,
+//! such as X.509 version 1. The vendors' clients check every link, so this module builds the chain
+//! and checks every link too. rustls makes the final decision on every chain that it can read.
 
 use std::cell::Cell;
 
@@ -23,7 +23,7 @@ const SIGNATURES_MAX: u32 = 100;
 pub(super) struct ChainSearch<'a> {
     /// The certificates in `ssl-ca`.
     pub(super) trusted: &'a [Certificate<'a>],
-    /// Those that the server has sent beside its own.
+    /// The certificates that the server has sent in addition to its own.
     pub(super) sent: &'a [Certificate<'a>],
     /// The revocation lists in DER format, if revocation is checked.
     pub(super) lists: Option<&'a [Vec<u8>]>,

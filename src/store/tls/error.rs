@@ -90,7 +90,8 @@ fn certificate_problem(why: &CertificateError) -> String {
     let replace = |what| format!("{what}; give the server a new certificate");
     match why {
         Wrong::Other(OtherError(own)) if own.is::<Rejection>() => return own.to_string(),
-        // The latter if another authority has the same name, such as that of another MySQL.
+        // `BadSignature` occurs if two authorities share a name, such as those of two MySQL
+        // servers.
         Wrong::UnknownIssuer | Wrong::BadSignature => {
             "comes from an unknown authority; set ssl-ca to the certificate of that authority, or \
              to the server's own if it is self-signed"

@@ -60,7 +60,8 @@ pub(super) struct TlsFiles {
 }
 
 impl TlsFiles {
-    /// Reads the files. Those about the server count only if it is `verified`.
+    /// Reads the files. The CAs and revocation lists are used only if the server is to be
+    /// `verified`.
     pub(super) fn read(fields: &Fields, verified: bool) -> Result<Self, UrlError> {
         let authority = KeyFile::new(fields, Field::SslCa)?;
         let chain = KeyFile::new(fields, Field::SslCert)?;
@@ -75,7 +76,8 @@ impl TlsFiles {
         };
         if verified {
             files.lists = revocation_lists(fields)?;
-            // As in OpenSSL, lists beside the authorities count once revocation is checked.
+            // As in OpenSSL, revocation lists in the `ssl-ca` file count once revocation is
+            // checked.
             if let (Some(lists), Some(file)) = (&mut files.lists, &authority) {
                 lists.extend(lists_in(file).unwrap_or_default());
             }

@@ -15,7 +15,7 @@ pub(crate) enum TlsMode {
     VerifyCa,
     /// The certificate must also be for the host's name.
     VerifyIdentity,
-    /// The same, but a self-signed certificate passes: the login has to verify it.
+    /// Like `VerifyIdentity`, but a self-signed certificate passes: the login has to verify it.
     VerifyPassword,
 }
 

@@ -11,8 +11,9 @@ use x509_parser::prelude::{CertificateRevocationList, FromDer as _, ReasonCode};
 use super::certificate::{Certificate, unsupported_algorithm};
 use super::name::describe;
 
-/// Returns why the lists, in DER format, do not clear a certificate. As in OpenSSL, each issuer
-/// needs a current list. For the last certificate of a chain there is no key to verify one.
+/// Returns why the lists, in DER format, do not rule out that a certificate is revoked. As in
+/// OpenSSL, each issuer needs a current list. The last certificate of a chain has no `issuer` whose
+/// key could verify a list.
 pub(super) fn defect(
     lists: &[Vec<u8>],
     certificate: &Certificate<'_>,
@@ -54,7 +55,7 @@ pub(super) fn defect(
 
     let usage = issuer?.fields.key_usage().ok().flatten();
     let may_sign_lists = usage.is_none_or(|usage| usage.value.crl_sign());
-    // A list that answers only part of the question can revoke a certificate, but not clear it.
+    // A partial list can show that a certificate is revoked, but cannot rule it out.
     let is_whole =
         |point: &CRLDistributionPoint<'_>| point.reasons.is_none() && point.crl_issuer.is_none();
     let mut complete = in_scope;
@@ -85,8 +86,8 @@ fn scope<'a>(list: &'a CertificateRevocationList<'_>) -> Option<&'a IssuingDistr
     })
 }
 
-/// Returns whether a certificate is of the kind that a list is about. Only those of its
-/// distribution points count that pass a test.
+/// Returns whether a certificate is within a list's scope. `counts` selects which of the
+/// certificate's distribution points are considered.
 fn covers(
     list: &CertificateRevocationList<'_>,
     certificate: &Certificate<'_>,
@@ -128,8 +129,8 @@ fn refers_to(
         })
 }
 
-/// Returns whether a list has every revoked certificate within its scope. One with only the latest
-/// changes does not, nor does one with only some reasons, or with rules that dblock does not know.
+/// Returns whether a list has every revoked certificate within its scope. A delta CRL does not, nor
+/// does a list limited to some revocation reasons, or with rules that dblock does not know.
 fn is_complete(list: &CertificateRevocationList<'_>) -> bool {
     let may_be_critical = [
         oid::OID_X509_EXT_ISSUER_DISTRIBUTION_POINT,

@@ -76,8 +76,8 @@ impl Tls {
     }
 
     /// Adopts libpq's rule for common names, and makes the server prove that it has its
-    /// certificate's key even if any certificate passes. A login that is bound to the certificate
-    /// needs this, because anybody can show a copy.
+    /// certificate's key even if any certificate passes. Channel binding needs this proof, because
+    /// anybody can present a copy of a certificate.
     pub(crate) fn follow_libpq(&mut self) {
         self.follows_libpq = true;
     }
@@ -91,7 +91,8 @@ impl Tls {
         !matches!(self.mode, TlsMode::Disabled | TlsMode::Preferred)
     }
 
-    /// Returns whether a handshake shows who the server is, unless its certificate is on trial.
+    /// Returns whether the handshake authenticates the server. This does not cover a self-signed
+    /// certificate that is left for the login to verify.
     pub(crate) fn verifies(&self) -> bool {
         self.mode.verifies() || !self.fingerprints.is_empty()
     }
@@ -158,7 +159,7 @@ impl Tls {
 
     fn build(&self, mode: TlsMode, files: Arc<TlsFiles>) -> Result<Arc<ClientConfig>, UrlError> {
         let mut provider = ring::default_provider();
-        // MySQL asks for this one, and MariaDB takes three times as long for P-384.
+        // P-256 comes first: MySQL asks for it, and MariaDB takes three times as long for P-384.
         provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
         let identity = match mode {
             TlsMode::Disabled => Ok(None),
@@ -184,7 +185,8 @@ impl Tls {
     }
 }
 
-/// Returns the TLS versions to offer. A list of only older ones restricts nothing.
+/// Returns the TLS versions to offer. A `tls-version` that lists only versions before 1.2 is
+/// ignored.
 fn versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
     let minimum = fields
         .text(Extra::SslMinProtocolVersion)

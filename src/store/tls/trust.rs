@@ -26,7 +26,8 @@ pub(super) struct Verifier {
     pub(super) files: Arc<TlsFiles>,
     /// The hashes in `ssl-fp`, in lower-case hex digits. If there are any, one has to match.
     pub(super) fingerprints: Vec<String>,
-    /// Whether a common name may be an address beside alternative names that are not.
+    /// Whether the common name may match an IP address even if the certificate has alternative
+    /// names, provided that none of them is an address.
     pub(super) follows_libpq: bool,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
 }
@@ -34,8 +35,8 @@ pub(super) struct Verifier {
 /// Which of a certificate's names may match the host.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum NameRule {
-    /// Only alternative names of the host's own kind, name or address. Nothing holds others to an
-    /// authority's constraints, and browsers' authorities do not vouch for them.
+    /// Only alternative names of the host's own kind: DNS name or IP address. Other names are not
+    /// checked against a CA's name constraints, and public CAs do not vouch for them.
     Strict,
     /// Also an address written as a host name, and the common name if there is nothing better.
     Lenient,
@@ -138,7 +139,7 @@ impl Verifier {
             .chain(server.common_names().filter(|_| own_kind.is_empty()))
             .find(|name| resembles(name, host));
         if let Some(name) = similar {
-            // psql may accept it, so giving up the check would be bad advice.
+            // psql may accept this name, so do not advise turning off the host name check.
             let (kind, host) = (if is_address { "IP" } else { "DNS" }, host.to_str());
             return Err(rejection(format!(
                 "has the name '{}' only in a form that dblock does not accept here; add \

@@ -28,8 +28,8 @@ pub(super) const CONNECTIONS: &str = "SHOW GLOBAL STATUS LIKE 'Threads_connected
 enum ReadOnlyCheck {
     Never,
     Before,
-    /// A switchover may begin during the packet, and stops no write of an account with all
-    /// privileges. The next primary is sure to have only what was committed before.
+    /// A switchover may begin during the packet, and does not block writes by an account with all
+    /// privileges. Only commits from before the switchover are sure to reach the next primary.
     BeforeAndAfter,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct ReconnectingClient {
     pub(super) has_reliable_transactions: Option<bool>,
     /// What the packets need of a member of a group, for the time being.
     need: GroupNeed,
-    /// Whether it serves a holder or a waiter, whose connection may outlast a switchover.
+    /// Whether this client serves a holder or a waiter, whose connection may outlast a switchover.
     pub(super) wants_lease: bool,
     /// Whether the URL's only host was read-only when it was last asked.
     is_only_host_read_only: bool,
@@ -104,10 +104,10 @@ impl ReconnectingClient {
         self.open.as_ref().is_some_and(|open| open.relies_on_cache)
     }
 
-    /// Makes calls whose packets need something of a member of a group.
+    /// Runs `calls` with `need` as the requirement on a member of a replication group.
     pub(super) fn needing<T>(&mut self, need: GroupNeed, calls: impl FnOnce(&mut Self) -> T) -> T {
-        // A grant has shown that the server is in no group. The question costs enough to let the
-        // connections pile up when a thousand jobs end together.
+        // Skip the membership check once a grant has shown that the server is in no group. The
+        // check is slow enough to make connections pile up when a thousand jobs end together.
         let has_no_group = self.dialer.is_holding && self.lacks.group == Group::Unlikely;
         self.need = if has_no_group {
             GroupNeed::Nothing
@@ -136,9 +136,9 @@ impl ReconnectingClient {
         }
     }
 
-    /// Closes a lease's connection until its next renewal if the server has little room. This is
-    /// decided once: a server that fills up is the worst moment to give up a connection, and a
-    /// lease without one gains little by asking again.
+    /// Closes a lease's connection until its next renewal if the server is short of connections.
+    /// This is decided once: the worst time to give up a connection is while the server is filling
+    /// up, and a holder that has disconnected gains little by checking again.
     pub(super) fn rest(&mut self) {
         if self.open.is_none() || !self.dialer.may_disconnect() {
             return;
@@ -288,8 +288,9 @@ impl ReconnectingClient {
         deadline: Tick,
         answers: &mut Vec<StatementResult>,
     ) -> mysql::Result<()> {
-        // The server must give up a blocked statement before the client does, or it may execute
-        // it when nobody waits any more. Its two limits add up, and are whole seconds.
+        // The server must time out a blocked statement before the client does, or the statement may
+        // run after the client has given up. The server's row and table lock timeouts add up, and
+        // are whole seconds.
         let limit = self.dialer.time_limit(open.call);
         let wait = limit.saturating_sub(Duration::from_millis(500)) / 2;
         let wait = wait.as_secs().max(1);

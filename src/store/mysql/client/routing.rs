@@ -23,8 +23,9 @@ impl ReconnectingClient {
         self.is_only_host_read_only
     }
 
-    /// The host may be a name or a proxy that leads to another server by now. Only a new connection
-    /// finds that out, and has to be used whatever it reaches.
+    /// Sends a packet to the URL's only host, which may be a DNS name or a proxy that now leads to
+    /// another server. Only reconnecting reveals that, and the new connection has to be used even
+    /// if its server is read-only.
     fn run_on_only_host(&mut self, statements: &[String], longer: Duration) -> Exchange {
         if self.wants_lease && self.open.is_some() {
             let answer = self.run_here(statements, longer, ReadOnlyCheck::Before);
@@ -75,7 +76,8 @@ impl ReconnectingClient {
     ) -> Exchange {
         let exchange = self.run_unchecked(statements, longer);
         if self.open.is_some() {
-            // A search may take this long, which is too much for each read of a command.
+            // Finding the primary may take the whole connect timeout, too long to repeat for each
+            // read.
             self.reads_replica_until = Some(clock::now() + self.dialer.limits.connect);
             self.advise(Some(format!(
                 "this is a replica's data, which may be out of date: {reason}"

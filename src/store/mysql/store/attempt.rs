@@ -113,14 +113,16 @@ impl MysqlStore {
             .client
             .needing(GroupNeed::Online, |client| client.exchange(&packet));
 
-        // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
-        // may also make the attempt fail, and this cause is more useful than the error.
+        // A failure must not be mistaken for a busy key. Check the table's definition first: a
+        // wrong definition may make the attempt fail, and is more useful to report than the
+        // server's error.
         let has_begun = exchange.get(handles.begin).is_some();
         if let Some(described) = handles.described
             && let Some(missing) = schema::judge(&exchange, described)
         {
             if missing.is_err() && has_begun {
-                // By owner alone, because the keys are unreliable. The refusal stands anyway.
+                // Delete by owner alone, because the table's keys are unreliable. The schema error
+                // is returned even if this fails.
                 let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
                 self.client.ask(SQL.delete_locks(&own)).ok();
             }
@@ -171,15 +173,16 @@ impl MysqlStore {
         let is_intact = exchange.get(handles.is_intact).is_some_and(is_true);
         Ok(
             match self.read_grant(request, exchange, handles.rows, handles.expired)? {
-                // Its token was drawn without the row's lock, and may be older than another holder's.
+                // The token was allocated without the row lock, and may be older than another
+                // holder's.
                 Acquired::Granted(grant) if !is_intact => Acquired::Contested(grant, Vec::new()),
                 answer => answer,
             },
         )
     }
 
-    /// Acquires the lease, unless it only seems expired: a holder of version 0.1 has another kind
-    /// of lock than the one just taken.
+    /// Acquires the lease, unless the slot's lease only seems expired. A holder running version 0.1
+    /// locks a row, so the user-level lock just taken does not exclude it.
     pub(super) fn acquire_beside_row_lock(&mut self, request: &Request) -> Result<Acquired> {
         let key = &request.key;
         let slot = request.slot;
@@ -209,7 +212,8 @@ impl MysqlStore {
         expired: Option<Handle>,
     ) -> Result<Acquired> {
         let found = match exchange.answer(rows).and_then(holders) {
-            // A Galera node may refuse the first query after a commit, which may not have happened.
+            // A Galera node may refuse the first query after a commit, and the commit itself may
+            // not have taken effect.
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
             Ok(_) if self.client.lacks.group == Group::Member => {
                 let explain = |error| format!("{error}; this member of the group may be behind");
@@ -226,10 +230,10 @@ impl MysqlStore {
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         if self.client.lacks.group == Group::Member {
-            // The member may have been behind when it read them.
+            // The member may have been lagging when the attempt read the key's rows.
             self.state.decision.forget_rows();
         }
-        // An earlier holder with another number of slots may have had another row than this one.
+        // An expired holder with a different number of slots may still have a fence on another row.
         let expired_rivals = found
             .iter()
             .filter(|row| row.slots != request.terms.slots && row.state == State::Expired);

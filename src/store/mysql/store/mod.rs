@@ -47,7 +47,7 @@ pub(super) struct MysqlStore {
 #[derive(Debug, PartialEq, Eq)]
 enum Checked {
     Nothing,
-    /// The first attempt to acquire checks this one.
+    /// Only the lock table, which the first attempt to acquire checks.
     Locks,
     All,
 }
@@ -98,7 +98,7 @@ impl MysqlStore {
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([&grant.key])));
-        // After everything that matters more. The release would do it too.
+        // The cleanup comes last, because it matters less and the release would do it too.
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
         if let Some(entry) = &self.state.predecessor {
@@ -289,7 +289,7 @@ impl Admin for MysqlStore {
 
 impl Link for MysqlStore {
     fn prepare(&mut self) {
-        // The second lock connects first, and would repeat a failed login.
+        // With `lock=row`, the row lock connects first, and would repeat a login that failed here.
         if self.row_lock.is_none() {
             self.client.prepare();
         }

@@ -11,8 +11,9 @@ use crate::store::sql::{
 };
 use crate::store::{End, Released, StoreError};
 
-/// A success is not recorded while its transaction waits for a fence or a locked history. MariaDB can
-/// refuse to wait, and MySQL waits for a second at least. The next packet restores the limits.
+/// Keeps lock waits short, because a success stays unrecorded while its transaction waits for a
+/// fence or a locked history. MariaDB does not wait at all; MySQL's minimum is one second. The next
+/// packet restores the limits.
 const SHORT_LOCK_TIMEOUT: &str =
     "SET SESSION innodb_lock_wait_timeout=1 /*M!100300 -1 */, lock_wait_timeout=1 /*M!100300 -1 */";
 
@@ -142,7 +143,7 @@ impl MysqlStore {
             self.client.disconnect();
         }
         let history_failed = (exchange.stopped).is_some_and(|at| release.insertions.contains(&at));
-        // A history that is only busy gets its usual time in the next attempt.
+        // If the history is only busy, the next attempt writes it with the usual lock timeout.
         if !history_failed || (release.has_records && error.is_retryable()) {
             return false;
         }
