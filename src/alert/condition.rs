@@ -12,7 +12,7 @@ use crate::schedule::is_usual;
 
 const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 
-/// How long the next host may take to begin a job that one could not start.
+/// How long the next host may take to begin a job that another host could not start.
 const TAKEOVER: Duration = Duration::from_secs(60);
 
 pub(super) enum KeyCondition {
@@ -57,7 +57,7 @@ impl KeyCondition {
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
             let mut alert = Alert::planned(planned);
-            // A backup may have the lease of a run that went on to succeed.
+            // A restored backup may still contain the lease of a run that later succeeded.
             if (causes.restore).is_some_and(|it| it.inhibits(DiagnosisKind::HostDied, facts)) {
                 return Self::Paused(alert);
             }
@@ -111,7 +111,8 @@ impl KeyCondition {
     }
 }
 
-/// New times leave the job with no open due time, but the run for an old one has yet to succeed.
+/// Returns whether the schedule was edited during the current run. The job then has no open due
+/// time, but the run for the old due time has yet to succeed.
 fn was_edited_during_run(facts: Facts<'_>) -> bool {
     let edited_at = facts.schedule.and_then(|it| it.job.records.edited_at());
     let began = facts
@@ -131,8 +132,8 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
         && !facts.is_overdue()
 }
 
-/// Returns whether a host has just lacked the job's program. The other hosts are not in the key's queue
-/// while they let a preferred one go first.
+/// Returns whether a host has just failed to find or execute the job's program. The key's queue
+/// does not show the other hosts while they let a preferred host go first.
 fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
     facts.schedule.is_some_and(|state| {
         let job = &state.job;

@@ -22,7 +22,8 @@ const PAGES_PER_CALL: usize = 32;
 
 /// What the command, or a simulation, does on behalf of a plan.
 pub(crate) trait Effects {
-    /// Splits the updates into at least one message. The first has `reserved` other items.
+    /// Splits the updates into one or more messages. The first message leaves room for `reserved`
+    /// other items.
     fn batches<'a>(&self, updates: &'a [KeyUpdate], _reserved: usize) -> Vec<&'a [KeyUpdate]> {
         vec![updates]
     }
@@ -50,7 +51,8 @@ impl Round {
     fn send_store_down(&mut self, down: &StoreDown, io: &mut impl Effects) -> Result<(), Error> {
         io.deliver(&Report::StoreDown(down))?;
         self.memory.is_outage_planned = matches!(down.maintenance, Some(Maintenance::Until(_)));
-        // With a mark but without its memory, the host would stay silent when the maintenance ends.
+        // If the outage mark were set but the memory not saved, the host would stay silent when the
+        // maintenance ends.
         if io.save_memory(&self.memory) || !self.memory.is_outage_planned {
             io.set_outage_mark(Some(down.since));
         }

@@ -18,7 +18,8 @@ pub(super) const MEMORY: Duration = Duration::from_secs(12 * 3600);
 pub(super) const STABLE_MIN: Duration = Duration::from_secs(3 * 3600);
 const PAUSES: u32 = 3;
 
-/// Notes trouble at a moment. Trouble that ends a stable time makes the job flapping.
+/// Records that the job was in trouble `at` this time. If that ends a stable period, the job is
+/// flapping.
 pub(super) fn note_trouble(entry: &mut LedgerEntry, facts: Facts<'_>, at: StoreTime) {
     if let Some(stable_since) = entry.stable_since() {
         let needed = at.since(stable_since).saturating_mul(PAUSES);
@@ -39,8 +40,9 @@ pub(super) fn is_stable(entry: &LedgerEntry, now: StoreTime) -> bool {
     stable_for(entry, now) >= entry.stability_needed()
 }
 
-/// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any diagnosis
-/// has been sent twice, those that the recipient knows are no change for [`MEMORY`].
+/// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any
+/// diagnosis has been sent twice, one that was sent before does not count as a change for
+/// [`MEMORY`].
 pub(super) fn alternates(entry: &LedgerEntry, kind: DiagnosisKind, now: StoreTime) -> bool {
     entry.has_repeated_a_kind()
         && entry.has_sent(kind.name())

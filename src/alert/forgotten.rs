@@ -21,9 +21,9 @@ struct OpenIncident {
     trouble: String,
     /// When the incident was last sent.
     at: StoreTime,
-    /// Whether the ledger has lost it in a restore.
+    /// Whether a restore has removed the incident from the ledger.
     is_forgotten: bool,
-    /// Whether the job has had a schedule since then. Only `retire` removes that.
+    /// Whether the job has had a schedule since the restore. Only `retire` removes a schedule.
     has_had_schedule: bool,
 }
 
@@ -85,7 +85,8 @@ impl OpenIncidents {
 }
 
 impl OpenIncident {
-    /// The store has also forgotten the failures behind it, so a job that merely looks well proves nothing.
+    /// The restore has also erased the failures that caused the incident, so a job that merely
+    /// looks well may not have recovered.
     fn is_over(&self, facts: Facts<'_>) -> bool {
         let succeeded_at = facts.success().map(|run| run.at);
         let resolved_at = facts.resolution().map(|(at, _)| at);

@@ -42,7 +42,8 @@ impl Incident<'_> {
     /// Trouble is sent when it begins, gets worse or changes its kind.
     fn follow_trouble(&mut self, mut new: Alert) {
         let sent = Sent::of(&self.entry);
-        // Not after a restore: the ledger may then have an incident that has long ended.
+        // `follow_restore` omits this, because a restored ledger may have an incident that ended
+        // long ago.
         legacy::keep_critical(sent, &mut new);
         self.note_trouble(&mut new);
         let was_warning = matches!(
@@ -126,7 +127,8 @@ impl Incident<'_> {
         }
     }
 
-    /// Returns whether the recipient knows of no trouble. After a failed delivery, it may believe anything.
+    /// Returns whether trouble would begin a new incident: the recipient knows of none, or a
+    /// delivery has failed and it is unclear what the recipient got.
     fn is_beginning(&self) -> bool {
         matches!(Sent::of(&self.entry), Sent::Nothing | Sent::Maintenance(_))
             || self.entry.unconfirmed().is_some()

@@ -1,7 +1,8 @@
 //! Recognizes a store by what it holds, because a restore may give it another address.
 //!
-//! Each success leaves a random fingerprint in its job's schedule. A store that has one which this host has
-//! seen is the same store, or was restored from it. Two stores with the same jobs share none.
+//! Each success leaves a random fingerprint in its job's schedule. If this host has seen one of a
+//! store's fingerprints before, the store is the same or a restored copy. Unrelated stores share no
+//! fingerprint, even if they have the same jobs.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::health::Overview;
 use crate::records::journal::keep_last;
 
-/// How many fingerprints the jobs share, and how many each has at least.
+/// How many fingerprints are kept for all jobs together, and the minimum for each job.
 const ROOM: usize = 2000;
 const PER_JOB_MIN: usize = 8;
 

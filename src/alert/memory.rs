@@ -2,7 +2,8 @@
 //! maintenance was announced, and what a restore would remove: the last success of each scheduled job,
 //! and the open incidents.
 //!
-//! The JSON is a stored format. A line without it knows no causes, and takes each trouble at face value.
+//! The JSON is a stored format. Without this memory, `dblock alert` knows no causes, and takes each
+//! diagnosis at face value.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,9 +25,9 @@ const LATE_ENTRY: Duration = Duration::from_secs(600);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HostMemory {
-    /// When the line last found that its recipient knew everything.
+    /// When `dblock alert` last found that the recipient was up to date.
     pub(super) last_report: Option<StoreTime>,
-    /// Until when all jobs that the line watches were blocked, when it last looked.
+    /// Until when all watched jobs were blocked, as of the last read of the store.
     pub(super) maintenance_end: Option<HostTime>,
     /// Whether the present outage has been sent only as a part of that maintenance.
     pub(super) is_outage_planned: bool,
@@ -34,7 +35,7 @@ pub(crate) struct HostMemory {
     pub(super) outage: Option<Outage>,
     successes: BTreeMap<String, SeenSuccess>,
     pub(super) incidents: OpenIncidents,
-    /// Version 0.2.3 has none.
+    /// Version 0.2.3 does not write this field.
     #[serde(skip_serializing_if = "Lineage::is_empty")]
     lineage: Lineage,
     /// A copy of each key's [`LedgerEntry::last_unserved`], which earlier versions drop from the ledger.
@@ -50,9 +51,9 @@ pub(super) struct Causes<'a> {
 }
 
 impl HostMemory {
-    /// Returns the memory to go on with, if this one has never seen a job, and one of the `others` that
-    /// the line has left for other addresses knows the store. So a copy that is refreshed from
-    /// production keeps its own.
+    /// Returns the memory to inherit from among the `others`, which were saved for other store
+    /// addresses. It must recognize this store, and `self` must never have seen a job. So a copy of
+    /// a store that is refreshed from production keeps its own memory.
     pub(crate) fn predecessor<T>(
         &self,
         overview: &Overview,
@@ -66,7 +67,8 @@ impl HostMemory {
         related.max_by_key(|(_, other)| other.last_report)
     }
 
-    /// Notes what the store shows now. `down_since` is the beginning of an outage that ends with this.
+    /// Records what the store shows now. If this read ends an outage, `down_since` is when the
+    /// outage began.
     pub(super) fn observe(
         &mut self,
         overview: &Overview,
@@ -116,7 +118,7 @@ impl HostMemory {
         restores.map(|restore| restore.noticed).max()
     }
 
-    /// Returns how far back a failure may lie that the recipient does not know of.
+    /// Returns how far back to look for failures that the recipient does not know of.
     pub(super) fn unreported_time(&self, now: StoreTime) -> Duration {
         match self.last_report {
             Some(reported) if reported <= now => now.since(reported) + LATE_ENTRY,
@@ -134,7 +136,7 @@ impl HostMemory {
             Some((_, SentAs::Restore(noticed))) => Some(Restore::seen_elsewhere(noticed)),
             _ => None,
         };
-        // A job without a schedule has no success to lose, so the other jobs have to show it.
+        // A job without a schedule has no success to lose, so only other jobs can reveal a restore.
         let of_other_jobs = || {
             self.last_restore()
                 .filter(|_| facts.schedule.is_none())

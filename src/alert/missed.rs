@@ -22,8 +22,8 @@ pub(super) struct NewGap {
 }
 
 impl NewGap {
-    /// Finds the gap, and counts lost due times as trouble for `flapping.rs`: a job that fails between
-    /// two rounds leaves nothing else.
+    /// Finds the gap, and counts lost due times as trouble for `flapping.rs`: a job that fails and
+    /// recovers between two rounds leaves no other trace.
     pub(super) fn observe(incident: &mut Incident<'_>) -> Option<Self> {
         let (facts, entry) = (incident.facts, &mut incident.entry);
         let Some((schedule, missed)) = facts.schedule.and_then(|it| Some((it, it.missed()?)))

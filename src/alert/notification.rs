@@ -40,7 +40,8 @@ pub(crate) struct StoreUp<'a> {
     pub down_since: HostTime,
     /// The keys whose jobs the outage has kept from running, or has stopped.
     pub jobs: Vec<&'a str>,
-    /// The keys without a schedule whose runs it has stopped. This may be the only message about those.
+    /// The keys without a schedule whose runs the outage has stopped. This may be the only message
+    /// about those runs.
     pub unscheduled: Vec<&'a str>,
 }
 
@@ -61,8 +62,8 @@ pub(crate) enum Notification {
     },
     /// The job has had new gaps of due times without a success.
     Missed(Alert),
-    /// A job with limited tries was started again after an interruption. The key's state has no part
-    /// in this, so the ledger does not have it.
+    /// A job with limited tries was started again after an interruption. A restart is independent
+    /// of the key's state, so the ledger does not record it.
     Restarted { problem: String },
     /// The key may have two jobs. This is sent once, and has no end.
     Suspected { problem: String, step: String },
@@ -118,7 +119,8 @@ impl Notification {
     /// What stands in place of a diagnosis for [`Self::Restarted`]. Scripts match it.
     pub(crate) const RESTARTED: &str = "RESTARTED";
 
-    /// Returns the diagnosis that this begins or ends, unless it is maintenance.
+    /// Returns the diagnosis of the incident that this notification opens or closes. The
+    /// announcement of maintenance does not count.
     pub(super) fn begins_or_ends(&self) -> Option<String> {
         match self {
             Self::Trouble(alert) if alert.severity > AlertSeverity::Info => {

@@ -1,8 +1,8 @@
 //! Warns a recipient, once, that a job with `--tries` was interrupted, and started again for the same
 //! due time. The first interruption uses up no try, so this happens even with `--tries 1`.
 //!
-//! The end comes in the same message. Earlier versions drop what they do not know from the ledger, so
-//! a beginning that was recorded there might never get one.
+//! The recovery comes in the same message as the warning. Earlier versions drop what they do not
+//! know from the ledger, so an incident that was opened there might never be closed.
 
 use super::notification::{KeyUpdate, Notification};
 use crate::health::{Facts, is_recent};

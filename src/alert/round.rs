@@ -124,8 +124,8 @@ impl Round {
 
     /// Goes on with the memory that the line had for the store's [former address](HostMemory::predecessor).
     ///
-    /// An outage there explains what the jobs have missed. But no `store-up` ends it, because this store may
-    /// as well be a copy, whose original is still down.
+    /// An outage at the former address explains what the jobs have missed. But no `store-up` is
+    /// sent, because this store may be a copy whose original is still down.
     pub(crate) fn inherit(&mut self, memory: HostMemory, former_outage: Option<HostTime>) {
         self.memory_at_start.clone_from(&memory);
         self.memory = memory;
@@ -196,7 +196,8 @@ impl Round {
     fn plan_outage(&mut self, error: &StoreError, tick: Tick, now: HostTime) -> Plan {
         let (first_tick, failed_at) = *self.first_failure.get_or_insert((tick, now));
         if self.down_since.is_some() {
-            // If only a write has failed, the memory already has the outage as over.
+            // If the read succeeded and only a write failed, the memory already shows the outage as
+            // over. Undo that.
             self.memory.clone_from(&self.memory_at_start);
         }
         // An error such as a refused password will not pass by itself, and is sent at once.
@@ -251,7 +252,8 @@ impl Round {
 }
 
 impl Changes {
-    /// Takes the ledger as it is under the lock. Returns `false` if the plan was made from another.
+    /// Adopts the ledger that was read under the lock. Returns `false` if the ledger has changed
+    /// since the plan was made.
     pub(crate) fn confirm(&mut self, current: StoredLedger) -> bool {
         let planned_from = std::mem::replace(&mut self.stored, current);
         planned_from.ledger == self.stored.ledger

@@ -32,7 +32,8 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>) {
     }
 }
 
-/// Returns the query for the runs that show whether another command hides a lost due time, if one may.
+/// Returns the history query that shows whether another command's success hides a lost due time, or
+/// `None` if there is nothing to check.
 pub(super) fn runs_to_read(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Query> {
     let from = unexplained_since(facts, entry)?;
     Some(Query {

@@ -114,7 +114,8 @@ pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverit
     is_job(key).then(|| KeyCondition::of(overview, key, Causes::default()).severity())?
 }
 
-/// The lease of a host that has died during a delivery is no job in trouble.
+/// Excludes the keys of ledgers. A host that dies during a delivery leaves a lease there, which
+/// would look like a job in trouble.
 fn is_job(key: &Key) -> bool {
     !Ledger::is_key(key)
 }

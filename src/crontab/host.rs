@@ -10,12 +10,12 @@ pub(crate) trait CronHost: NameLookup {
     /// Returns whether a shell is dash, as /bin/sh is on Debian.
     fn is_dash(&self, shell: &str, path: &str) -> bool;
 
-    /// Returns the beginning of a text file that a line of this user names, who has this `PATH`.
-    /// `None` is the user who asks.
+    /// Returns the beginning of a text file that a line names, given the line's user and `PATH`. A
+    /// `user` of `None` means the current user.
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String>;
 
     /// Returns why a user cannot read the password file, given the password file and the
-    /// configuration file that a line names. `None` is the user who asks.
+    /// configuration file that a line names. A `user` of `None` means the current user.
     fn password_fault(
         &self,
         user: Option<&str>,
@@ -42,8 +42,8 @@ pub(crate) enum StoreSetting {
     },
 }
 
-/// Returns the password of the crontab that dblock would take for its own, and keep from the job.
-/// Without the store's settings there is no telling, so then each one counts.
+/// Returns the crontab's password variable that dblock would use itself and withhold from the job.
+/// If the store's settings are unknown, every password variable counts as withheld.
 pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn CronHost) -> Option<&'a str> {
     let is_withheld = |name: &&str| match host.store(launch) {
         StoreSetting::Found { hidden, .. } => hidden.contains(name),
@@ -57,7 +57,7 @@ pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn CronHost) ->
 pub(super) struct NeedOfShell {
     /// What the program is.
     pub what: &'static str,
-    /// Whether it is known to go wrong without.
+    /// Whether the command is known to go wrong without the shell.
     pub is_certain: bool,
 }
 
@@ -88,8 +88,8 @@ pub(super) fn need_of_shell(
     host: &dyn CronHost,
 ) -> Option<NeedOfShell> {
     let read = |file| host.read_script(file, job.user, job.path());
-    // A shell runs a script that names no interpreter by itself. Without the shell, glibc falls
-    // back on /bin/sh, and musl on nothing.
+    // A shell interprets a script without a `#!` line itself. Without the shell, glibc falls back
+    // on /bin/sh, and musl has no fallback.
     let has_fallback = cfg!(target_env = "gnu");
     let falls_back_on_same_shell = has_fallback && job.shell() == DEFAULT_SHELL;
     if !falls_back_on_same_shell

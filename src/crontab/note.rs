@@ -25,7 +25,7 @@ pub(crate) struct Advice {
 }
 
 impl Advice {
-    /// Returns it as one line, which ends in the entry so that this can be copied.
+    /// Returns the advice as one line. The entry comes last, so that it is easy to copy.
     pub(crate) fn in_one_line(&self) -> LineNote {
         match &self.entry {
             Some(entry) => LineNote::new(self.note.line, format!("{} {entry}", self.note.text)),

@@ -6,8 +6,8 @@ use super::rules::Rules;
 
 /// What the words so far mean for the next one.
 pub(super) struct Arguments {
-    /// Those of all the programs that the words may name. Which word is a program is seldom certain:
-    /// `sshpass` may start `mysql`, and a host may be called `mongo1`.
+    /// The password conventions of all programs that the words may name. Which word is a program is
+    /// seldom certain: `sshpass` may start `mysql`, and a host may be called `mongo1`.
     conventions: Vec<Convention>,
     previous: String,
     position: Position,

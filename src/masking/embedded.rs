@@ -20,7 +20,8 @@ const WEBHOOKS: [&str; 9] = [
     "healthchecks.io/ping/",
 ];
 
-/// The same for the pings of further monitoring services, some of which run under any host name.
+/// Like `WEBHOOKS`, for the ping URLs of further monitoring services, some of which run under any
+/// host name.
 const LIKELY_PINGS: [&str; 4] = ["/api/push/", "/heartbeat/", "cronitor.link/", "nosnch.in/"];
 
 /// Healthchecks has this path under any host name, before a key of at least this length. A shorter word is a name.
@@ -55,7 +56,8 @@ struct Reader<'a> {
     text: &'a str,
     syntax: Syntax,
     rules: Rules,
-    /// In `a=1,b=2,c=3`, each value goes on to the end. It is searched for only once.
+    /// In `a=1,b=2,c=3`, every value extends to the same end. This cache avoids searching for that
+    /// end again.
     last_stretch: Stretch,
 }
 
@@ -106,7 +108,8 @@ impl<'a> Reader<'a> {
         secrets
     }
 
-    /// Leaves out an ending such as `/start`, by which whoever fills in the masks can tell the pings apart.
+    /// Returns the span of the key in a ping URL. A suffix such as `/start` stays visible, so that
+    /// whoever fills in the masks can tell the pings apart.
     fn ping_key_at(&mut self, start: usize) -> Option<Range<usize>> {
         let is_of_key = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
         let rest = self.text[start..].trim_start_matches(is_of_key);

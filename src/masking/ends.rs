@@ -6,16 +6,17 @@
 /// How deeply quotes and substitutions may be nested.
 const DEPTH_MAX: u8 = 50;
 
-/// The letters that end a quotation or a substitution.
+/// The characters that end a quotation or a substitution.
 const CLOSERS: [u8; 5] = *b"'`\")}";
 
-/// For each offset of a script and each of the [`CLOSERS`], where a part ends that goes on there.
+/// For each offset of a script and each of the [`CLOSERS`], the end of a quotation or substitution
+/// that is open at that offset.
 pub(super) struct ClosingMarks(Vec<[Option<ClosingMark>; CLOSERS.len()]>);
 
 #[derive(Clone, Copy)]
 struct ClosingMark {
     at: u32,
-    /// How deeply the parts before it are nested, counting its own.
+    /// The deepest nesting before this mark, counting the part that the mark closes.
     depth: u8,
 }
 
@@ -44,7 +45,7 @@ impl ClosingMarks {
         self.0.get(start)?[column]
     }
 
-    /// Returns the end for an offset, given those for all later ones.
+    /// Computes the closing mark for offset `at` from the marks of all later offsets.
     fn work_out(&self, closer: u8, script: &[u8], at: usize) -> Option<ClosingMark> {
         if script[at] == closer {
             let at = u32::try_from(at).ok()?;

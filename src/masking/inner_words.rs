@@ -1,4 +1,5 @@
-//! Tells the names of secrets whose telling word is not their last, such as `SECRET_KEY_BASE`. Pure.
+//! Recognizes the names of secrets in which the keyword is not the last word, such as
+//! `SECRET_KEY_BASE`. Pure.
 
 use super::names::{self, JOINED_ENDINGS, SECRET_KEYS, Value, is_among, is_name_char};
 
@@ -46,7 +47,7 @@ fn has_telling_word(words: &[String], value: &str) -> bool {
     match &words[at..] {
         // The end of a name has rules of its own.
         [_] => false,
-        // To Vault this is a password, and to AWS the name of one.
+        // A `secret_id` is a password in Vault, but only the name of a secret in AWS.
         [secret, id] if secret == "secret" && id == "id" => begins_like_uuid(value),
         _ => !words[at + 1..].iter().any(|word| is_among(FACTS, word)),
     }

@@ -41,7 +41,7 @@ pub(super) fn tokens(text: &str) -> Secrets {
 
 /// Returns the user of the URL whose login would begin at `start`, if it has no real password.
 fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
-    // To read on would take time in proportion to all the URLs that follow.
+    // Stop at the end of the authority, or each URL would rescan all the URLs that follow.
     let ends_authority = |letter: char| letter == '/' || letter == '?' || letter.is_whitespace();
     let url = UrlParts::of(text[start..].split(ends_authority).next()?);
     let user = url.user();

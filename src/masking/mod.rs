@@ -4,7 +4,7 @@
 //! would, searches the values of its words, and traces each secret back to the text as it was
 //! written. So quotes hide no secret however deeply they are nested, and all else stays as it is.
 //!
-//! Its time is in proportion to the text: nothing may read the rest of a word for each of its parts.
+//! Masking takes linear time: no code may rescan the rest of a word for each of its parts.
 //!
 //! | file | contents |
 //! |---|---|
@@ -106,8 +106,8 @@ pub(crate) fn without_passwords(text: &str) -> String {
     mask_line(text, Rules::Current)
 }
 
-/// Hides the secrets in a line of text, and what only looks like one. This is for a person who has the
-/// original at hand, so that a mask too many costs little.
+/// Hides the secrets in a line of text, and anything that looks like a secret. The reader has the
+/// original at hand, so a false positive costs little.
 pub(crate) fn without_likely_passwords(text: &str) -> String {
     mask_line(text, Rules::Wary)
 }

@@ -36,7 +36,7 @@ const HARMLESS_ENDINGS: &str = "bypass compass overpass monkey turkey hotkey \
     uniquekey partitionkey shardkey cachekey objectkey groupkey projectkey configkey queuekey \
     idempotencykey";
 
-/// Each word that tells of a secret has one of these in it.
+/// Every word that indicates a secret contains one of these stems.
 const STEMS: [&str; 9] = [
     "pass",
     "pw",
@@ -63,11 +63,12 @@ const FILE_ENDINGS: [&str; 7] = [".pem", ".key", ".json", ".txt", ".p12", ".pub"
 pub(super) enum Convention {
     /// As the value of this option.
     Single(&'static str),
-    /// The same, but other short options may precede it in one word.
+    /// Like `Single`, but other short options may precede the option in one word, as in `zip -rP`.
     Combinable(&'static str),
     /// In the same word as this option. To MySQL's clients, the word after a bare `-p` is the database.
     Attached(&'static str),
-    /// As the word after this option, which is also the beginning of others.
+    /// Only as the word after this option, because other options begin the same way: `-k` and
+    /// `-key`.
     Separate(&'static str),
     /// In the value of this option or of `--user`, after the user and this character.
     Login(&'static str, char),
@@ -107,7 +108,8 @@ const PROGRAMS: [(&str, Convention); 7] = [
 #[derive(Clone, Copy)]
 pub(super) struct Value<'a> {
     pub text: &'a str,
-    /// Whether it has a `://`. Values may overlap, so that it would take too long to search each.
+    /// Whether the text contains `://`. This is stored, because values may overlap and searching
+    /// each would be too slow.
     pub has_url: bool,
 }
 
@@ -118,7 +120,7 @@ impl<'a> Value<'a> {
     }
 }
 
-/// Returns whether a name may have a telling word. Most have none, and this is the quicker test.
+/// Returns whether a name contains one of the `STEMS`. This quick test rules out most names.
 pub(super) fn has_stem(name: &str) -> bool {
     let mut joined = name.to_ascii_lowercase();
     joined.retain(|letter| letter != '-' && letter != '_');
@@ -195,13 +197,14 @@ pub(super) fn is_file(value: &str) -> bool {
         || FILE_ENDINGS.iter().any(|end| value.ends_with(end))
 }
 
-/// Returns the convention of the program that a word names. With `is_program`, it is no directory.
+/// Returns the convention of the program that a word names. `is_program` says that the word is in
+/// command position, and so is not a directory.
 pub(super) fn convention(word: &str, is_program: bool) -> Option<Convention> {
     if word.contains(['=', ' ']) {
         return None;
     }
     let (directory, name) = word.rsplit_once('/').unwrap_or(("bin", word));
-    // A command may have very many words, and none of the names is so short.
+    // A fast path for commands with very many words: no known program has such a name.
     if name.len() < 2 || name.starts_with('-') {
         return None;
     }

@@ -82,7 +82,7 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Returns a position from which nothing follows about the next words.
+    /// Returns a position at which the role of the next words is unknown.
     pub(super) fn unclear() -> Self {
         Self {
             spot: Spot::Unclear,

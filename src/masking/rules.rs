@@ -6,11 +6,11 @@ use super::names::{self, Value};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rules {
     Current,
-    /// These also take `-pVALUE` for a password in a program that is not known, if the value looks like one,
-    /// and the path of a likely ping for a token.
+    /// Like `Current`, but also masks `-pVALUE` in an unknown program if the value looks like a
+    /// password, and the path of a likely ping URL.
     Wary,
-    /// Those of version 0.2.2. They decide whether a query is part of a key of `dblock crontab`,
-    /// and whether it accepts a URL, so what they find must not change.
+    /// The rules of version 0.2.2. They decide whether `dblock crontab` includes a URL's query in a
+    /// key, and whether it accepts a URL, so what they find must not change.
     OfKeys,
 }
 

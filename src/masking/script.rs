@@ -1,7 +1,7 @@
 //! Reads a shell script as far as masking needs to: its words, quotes and variables. Pure.
 //!
-//! It accepts any text, because a command may have been cut, and a message has apostrophes. A quote
-//! or a substitution that is never closed is a letter like any other.
+//! It accepts any text, because a command may be truncated, and a message may have apostrophes. A
+//! quote or a substitution that is never closed is read as ordinary characters.
 
 use std::cell::OnceCell;
 use std::mem;
@@ -18,7 +18,7 @@ pub(super) struct ParsedScript {
     /// Where the shell expands a variable or a substitution.
     expansions: Vec<usize>,
     quotations: Vec<Range<usize>>,
-    /// Most scripts have nothing that needs them.
+    /// Computed on first use, because most scripts never need the closing marks.
     ends: OnceCell<ClosingMarks>,
 }
 
@@ -109,7 +109,8 @@ impl ParsedScript {
         word
     }
 
-    /// Returns the letter that a part of the text begins with, and all that it is written with.
+    /// Returns the first character of `part`, and its span with any escaping backslash. A whole
+    /// substitution is read as one `$`.
     fn read_letter(
         &mut self,
         text: &str,
@@ -180,7 +181,7 @@ impl ParsedScript {
 }
 
 impl Word {
-    /// Appends a letter, and returns the offset behind it.
+    /// Appends a character, and returns the offset after it in the script.
     fn push(&mut self, letter: char, span: Range<usize>, quotation: Option<usize>) -> usize {
         let end = span.end;
         self.value.push(letter);

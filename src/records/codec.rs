@@ -54,8 +54,8 @@ pub(super) fn decode_row<T: DeserializeOwned + Default>(row: &Row) -> T {
     decode(&[&*columns.host, &columns.user, &columns.command, note].concat())
 }
 
-/// Reads a record that belongs to a schedule. Without one it is void, because the `retire` of
-/// earlier versions leaves it behind.
+/// Reads a record that belongs to a schedule. If the key has no schedule, the record reads as
+/// empty, because the `retire` of earlier versions leaves it behind.
 pub(super) fn read_beside_schedule<T: DeserializeOwned + Default>(rows: &Rows, slot: u16) -> T {
     match rows.get(&slot) {
         Some(row) if rows.contains_key(&SCHEDULE_SLOT) => decode_row(row),
@@ -63,7 +63,7 @@ pub(super) fn read_beside_schedule<T: DeserializeOwned + Default>(rows: &Rows, s
     }
 }
 
-/// Writes such a record if it has changed. An empty one has no row.
+/// Writes a record that belongs to a schedule, if it has changed. An empty record has no row.
 pub(super) fn write_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, now: Now)
 where
     T: Serialize + DeserializeOwned + Default + PartialEq,
@@ -75,7 +75,7 @@ where
     }
 }
 
-/// Writes such a record if it has changed, even if it has become empty.
+/// Like `write_beside_schedule`, but a record that has become empty keeps its row.
 pub(super) fn update_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, now: Now)
 where
     T: Serialize + DeserializeOwned + Default + PartialEq,

@@ -15,8 +15,8 @@ use crate::system::moment::StoreTime;
 pub(crate) struct Conversion {
     pub host: String,
     pub at: StoreTime,
-    /// The checksum of the jobs for which the answers were given. It is `None` once the host has changed the
-    /// result, which the answers then no longer lead to.
+    /// The checksum of the jobs for which the answers were given. It is `None` once the host has
+    /// changed the converted crontab, because the answers no longer reproduce it.
     pub before: Option<u32>,
     /// The checksum of the result.
     pub after: u32,
@@ -48,7 +48,8 @@ impl Conversion {
         rows.map(|(_, row)| codec::decode_row(row)).collect()
     }
 
-    /// Adds the answers to the earlier ones of their host. Those that do not fit are asked for again.
+    /// Merges the answers with the host's earlier ones. If an answer does not fit into the row, its
+    /// question is asked again.
     pub(crate) fn write(&self, key: &Key, rows: &mut Rows, now: Now) {
         let slot = self.slot();
         let earlier = rows.get(&slot).map(codec::decode_row::<Self>);
@@ -82,7 +83,8 @@ impl Conversion {
         rows.insert(slot, codec::json_row(key, slot, &codec::encode(&all), now));
     }
 
-    /// If two hosts get the same one, the next host may have to be asked.
+    /// Returns the host's slot. If two hosts collide, the next host may have to ask the questions
+    /// again.
     fn slot(&self) -> u16 {
         let offset = crc32fast::hash(self.host.as_bytes()) % 1000;
         LEDGER_SLOTS.start + u16::try_from(offset).unwrap_or_default()

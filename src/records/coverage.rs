@@ -1,5 +1,5 @@
-//! What the journal has no room for about due times without a run of their own: lines that another
-//! has replaced, long runs, and maintenance. A key with none of these has no such record.
+//! Why due times have had no run of their own: replaced crontab lines, long runs, and maintenance.
+//! The journal has no room for these facts. A key with none of them has no such record.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(crate) struct Coverage {
 pub(crate) struct ReplacedLine {
     /// The cron expression.
     pub(super) every: String,
-    /// Like the fields of the journal.
+    /// `grace` and `offset` are copies of the journal's fields.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) grace: Option<u64>,
     #[serde(skip_serializing_if = "is_default")]
@@ -50,7 +50,7 @@ pub(crate) struct ReplacedLine {
     pub since: StoreTime,
     /// Its first due time that a success may still cover.
     pub next: HostTime,
-    /// Its due times before that one which no success has covered.
+    /// The line's due times before `next` that no success has covered.
     #[serde(skip_serializing_if = "is_default")]
     pub missed: Option<Missed>,
 }
@@ -117,7 +117,7 @@ impl LongRun {
     }
 }
 
-/// The last block that had an end. Its own row disappears with it.
+/// The last block that had an end. The block's own row disappears when the block ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Maintenance {
@@ -137,7 +137,8 @@ impl Maintenance {
     }
 }
 
-/// The last start that has reported to cron that a run hangs, or was interrupted and gets no other.
+/// The last start that has reported to cron that a run hangs, or was interrupted and will not be
+/// retried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct HangReport {
@@ -196,8 +197,8 @@ impl Coverage {
         maintenance.is_none_or(|it| *it.reporter.get_or_insert(start) == start)
     }
 
-    /// Returns the same for a `run` of the job, or without one for any other command on its key. An earlier
-    /// report counts unless the time of its start `has_expired`.
+    /// Like `claim_maintenance_report`, for a `run` of the job, or with `None` for any other
+    /// command on its key. An earlier report counts unless the time of its start `has_expired`.
     pub(crate) fn claim_run_report(
         &mut self,
         run: Option<Token>,

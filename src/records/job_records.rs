@@ -14,7 +14,8 @@ use crate::lock::rules::Rows;
 use crate::lock::{Now, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
-/// Stands for the crontab of a job that a start has made known.
+/// The placeholder for the crontab's checksum if a job is known from a start, and not from a
+/// declaration.
 const NO_CRONTAB: u32 = 0;
 
 /// What is stored about the due times and the runs of a job. `runs.rs` has the part about runs.
@@ -93,8 +94,9 @@ impl JobRecords {
         (self.note.token, self.journal.revision)
     }
 
-    /// Returns whether this copy may replace that on another server of a quorum. It has to know of a later
-    /// end, and to lack nothing that came after: the server may have missed a start or a resolution since.
+    /// Returns whether this copy may replace the `other` copy in a quorum. It must record the end
+    /// of a later run, and lack nothing newer: its server may have missed a start or a resolution
+    /// since.
     #[cfg(any(feature = "net", test))]
     pub(crate) fn supersedes(&self, other: &Self) -> bool {
         let last_begun = |it: &Self| it.journal.run.as_ref().map_or(0, |run| run.token);
@@ -216,13 +218,14 @@ impl JobRecords {
         declared_by == Some(crc32fast::hash(host.as_bytes()))
     }
 
-    /// Returns whether the last declaration is known to have had another checksum of its zones.
+    /// Returns whether the last declaration recorded a checksum of time zones that differs from
+    /// `zones`.
     pub(crate) fn was_declared_in_other_zones(&self, zones: Option<u32>) -> bool {
         let earlier = self.journal.declared.and_then(|it| it.zones);
         earlier.is_some() && earlier != zones
     }
 
-    /// Records a declaration. Without `since`, the times are as old as before.
+    /// Records a declaration. If `since` is `None`, the stored value is kept.
     pub(crate) fn declare(
         &mut self,
         crontab: u32,

@@ -208,8 +208,8 @@ pub(super) struct RunRecord {
     pub(super) job: JobIdentity,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) manual: bool,
-    /// Whether it has had a result of its own. An interrupted run never has, so every version treats
-    /// it like one whose host has died.
+    /// Whether the run has had a result of its own. An interrupted run has none, so every version
+    /// treats it like a run whose host has died.
     pub(super) ended: bool,
 }
 
@@ -245,11 +245,11 @@ pub(crate) struct WrongClock {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Missed {
-    /// Their number in the last such gap, and the first and the last of these.
+    /// The number of due times in the last gap, followed by the first and the last of them.
     pub count: u64,
     pub first: StoreTime,
     pub last: StoreTime,
-    /// Their number in all gaps. It never falls, so a reader can tell what is new.
+    /// The number of due times in all gaps. It never decreases, so a reader can tell what is new.
     pub total: u64,
     /// Whether `dblock alert` has notified somebody of the last gap.
     #[serde(rename = "told", skip_serializing_if = "is_default")]
@@ -291,7 +291,7 @@ impl Journal {
         if let Some(declaration) = &mut self.declared
             && (declaration.host.is_some() || declaration.zones.is_some())
         {
-            // These only serve the next declaration, so they must not cost a due time its place.
+            // Only the next declaration needs `host` and `zones`, so drop them before any due time.
             (declaration.host, declaration.zones) = (None, None);
         } else if self.dues.len() > 1 {
             self.dues.remove(0);

@@ -37,8 +37,8 @@ pub(crate) struct LedgerEntry {
     details: Details,
 }
 
-/// The details of the open incident, or of a recent one. Version 0.2.1 drops them from each page that it
-/// writes, so a recipient that it shares gets at least what that version sends.
+/// The details of the open incident, or of a recent one. Version 0.2.1 drops them from each page
+/// that it writes, so a recipient shared with a 0.2.1 host gets at least what that version sends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 struct Details {
@@ -70,7 +70,7 @@ struct Details {
 pub(crate) enum SentAs {
     /// With the severity of its kind.
     Usual,
-    /// With a lower one: as maintenance, or as a warning.
+    /// With a lower severity: as maintenance, or as a warning.
     Downgraded,
     /// As the warning about a restore, which a host noticed at that time.
     Restore(StoreTime),
@@ -108,7 +108,8 @@ impl LedgerEntry {
         self.unserved
     }
 
-    /// Returns the kind in a beginning or an end whose delivery was begun, and not confirmed.
+    /// Returns the kind of trouble in an alert or a recovery whose delivery was begun but not
+    /// confirmed.
     pub(crate) fn unconfirmed(&self) -> Option<&str> {
         self.details.unconfirmed.as_deref()
     }
@@ -198,8 +199,8 @@ impl LedgerEntry {
         details.had_schedule |= has_schedule;
     }
 
-    /// Keeps a version that sees no trouble from ending the open incident. It takes the job for one that
-    /// flaps, and waits for a stable time. A job that does flap needs nothing more.
+    /// Keeps a version that sees no trouble from ending the open incident. That version then treats
+    /// the job as flapping, and waits for it to be stable. A job that really flaps needs no change.
     pub(crate) fn hold_open(&mut self) {
         if self.trouble.is_some() && self.details.stable_millis_needed == 0 {
             self.details.stable_millis_needed = HELD_OPEN_MILLIS;

@@ -91,7 +91,8 @@ impl Mark {
 pub(crate) struct MarkCheck {
     pub key: Key,
     pub condition: Condition,
-    /// Who sets the mark, unless it is turned away. `None` only asks.
+    /// The claimant to record in the mark, unless the run is turned away. With `None`, the check is
+    /// read-only.
     pub setter: Option<Claimant>,
 }
 

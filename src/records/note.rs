@@ -8,7 +8,8 @@ use super::stamp::Stamp;
 use crate::lock::TEXT_MAX_CHARS;
 use crate::system::moment::StoreTime;
 
-/// The JSON in the column `note` of a schedule's row. Only the end of a run changes it.
+/// The JSON in the column `note` of a schedule's row. Only the end of a run or `dblock resolve`
+/// changes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct ScheduleNote {

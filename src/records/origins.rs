@@ -12,7 +12,7 @@ use crate::system::moment::HostTime;
 /// The most entries in [`WatchList::machines`].
 const WATCHED_MAX: usize = 8;
 
-/// The most characters of a preferred host's name. A host's own is no longer.
+/// The maximum length of a preferred host's name, in characters. No real host name is longer.
 const NAME_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub(crate) struct Origins {
 #[serde(default)]
 pub(crate) struct AbsentFavourite {
     pub host: String,
-    /// The first due time in a row that another host has begun.
+    /// The first of the consecutive due times that other hosts have begun.
     pub since: HostTime,
 }
 
@@ -63,8 +63,8 @@ pub(crate) struct Origin {
 pub(super) struct RunOrigin {
     #[serde(flatten)]
     pub(super) origin: Origin,
-    /// A checksum of the run's job in the journal. If that is another, an earlier version has run
-    /// the job since.
+    /// A checksum of the run's job in the journal. If the journal's job no longer matches, an
+    /// earlier version has run the job since.
     pub(super) job: u32,
     /// A checksum of the crontab fields.
     pub(super) line: u32,
@@ -93,7 +93,8 @@ impl WatchList {
         }
     }
 
-    /// A command with another id comes first, and takes the last place if none is free.
+    /// Adds a machine to the list. If its command has another id, it goes first, and evicts the
+    /// last machine from a full list.
     fn admit(&mut self, machine: u32, has_other_id: bool) {
         let watched = WatchedMachine {
             machine,
@@ -161,9 +162,9 @@ impl From<Start> for (u32, u32, HostTime) {
 #[serde(default)]
 pub(crate) struct DoubleStart {
     pub due: HostTime,
-    /// The digests of the first two.
+    /// The digests of the first two commands.
     pub commands: [u32; 2],
-    /// Whether that has also happened at the due time before.
+    /// Whether the previous due time had a double start too.
     pub repeated: bool,
 }
 

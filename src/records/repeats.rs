@@ -1,6 +1,6 @@
-//! What keeps a job from being started twice for one due time, and the times that it has been.
-//! A key has no such record until a line limits its tries or has `--wait`, `--prefer` or `CRON_TZ`, a run is
-//! interrupted, or an overdue job gets new times.
+//! What keeps a job from being started twice for one due time, and the restarts that did happen. A
+//! key has no such record until a line limits its tries or has `--wait`, `--prefer` or `CRON_TZ`, a
+//! run is interrupted, or an overdue job gets new times.
 
 use serde::{Deserialize, Serialize};
 
@@ -65,7 +65,7 @@ pub(crate) struct Repeats {
 pub(crate) struct BegunRun {
     #[serde(flatten)]
     pub stamp: Stamp,
-    /// The id of its start, which may repeat its call.
+    /// The id of the run's start, by which a repeated call of that start is recognized.
     pub start: i64,
     pub host: String,
 }

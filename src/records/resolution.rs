@@ -21,7 +21,8 @@ pub(crate) struct Resolution {
     pub at: StoreTime,
     /// The moment from which the next due time counts. The row can only have the time of its writing.
     pub(super) since: Option<StoreTime>,
-    /// The job's interval in milliseconds, while the row has a shorter one to make up for that.
+    /// The job's real interval in milliseconds. The schedule's row has a shorter one, to make up
+    /// for a timestamp that is later than `since`.
     pub(super) interval: Option<u64>,
     /// The host of the last success, and its end.
     pub(super) success: Option<(String, StoreTime)>,
@@ -47,7 +48,7 @@ impl Resolution {
 
     /// Writes the record, with as much of its texts as fits.
     pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
-        // Each turn of the loop encodes the whole record.
+        // Truncate first, because each iteration of the loop encodes the whole record.
         self.reason = self.reason.chars().take(ROW_CHARS).collect();
         while codec::encode(&self).chars().count() > ROW_CHARS {
             if self.reason.pop().or_else(|| self.by.pop()).is_none() {

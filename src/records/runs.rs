@@ -43,7 +43,7 @@ pub(crate) enum RecordedRunState {
 }
 
 impl RecordedRunState {
-    /// Returns whether the run is out of the count of interruptions, which `--tries` limits.
+    /// Returns whether the run is excluded from the count of interruptions, which `--tries` limits.
     pub(crate) fn is_closed(self) -> bool {
         matches!(self, Self::Stopped | Self::HasResult)
     }
@@ -54,7 +54,7 @@ impl RecordedRunState {
 pub(crate) enum JobEndCause {
     /// The job has had a result of its own.
     Finished,
-    /// A person has ended the job from the keyboard. They have meant that, so it uses up a try.
+    /// A person has ended the job from the keyboard. That is deliberate, so it uses up a try.
     Cancelled,
     /// dblock was asked to stop, or has lost the lease.
     Interrupted,
@@ -166,7 +166,8 @@ impl JobRecords {
         &self.repeats.begun
     }
 
-    /// Returns whether a fast clock has begun such a run for a due time, longer ago than those.
+    /// Returns whether a host with a fast clock has begun an `--at-most-once` run for `due` that is
+    /// too old to be in `only_runs`.
     pub(crate) fn was_begun_ahead_of_time(&self, due: HostTime) -> bool {
         let ahead = self.repeats.ahead;
         ahead.is_some_and(|(first, last)| (first..=last).contains(&due))

@@ -55,7 +55,8 @@ impl ScheduleRow {
         self.last_host() == Some(RESOLVED)
     }
 
-    /// Fills in a blank row. A success replaces the stored one, and so has a new time and owner id.
+    /// Fills in a blank row for a success. It replaces the stored row, and so has a new time and
+    /// owner id.
     fn succeeding(mut self, stored: Option<Self>, host: &str) -> Self {
         host.clone_into(&mut self.0.claimant.host);
         if let Some(Self(stored)) = stored {
@@ -129,7 +130,7 @@ impl ScheduleRow {
         self.0.grant_time()
     }
 
-    /// Returns the token of the last success, if there has been one.
+    /// Returns the token of the last success, or else of the run that made the row, or else 1.
     pub(crate) fn token(&self) -> Token {
         self.0.grant.token
     }

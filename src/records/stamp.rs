@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::system::moment::HostTime;
 
-/// A due time, with what another host needs to tell whether it is also its own.
+/// A due time, with what another host needs to match it to the due time that it has computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     pub at: HostTime,

@@ -97,8 +97,8 @@ pub(crate) enum Commands {
 }
 
 impl Variants {
-    /// Adds two commands of a due time, as far as there is room. Returns, for each such command of that
-    /// due time, the first one for which it was started.
+    /// Adds two commands of a due time, as far as there is room. For each command in that list that
+    /// was started for `due`, returns the first due time for which it was started.
     pub(crate) fn add(&mut self, commands: Commands, due: HostTime) -> Vec<HostTime> {
         let (list, room, commands) = match commands {
             Commands::Ids(ids) => (&mut self.by_id, BY_ID_MAX, ids),
@@ -133,7 +133,7 @@ impl Variants {
         by_text.chain(self.last_seen_by_id()).max()
     }
 
-    /// The same for commands that differ in more than a date or a long number.
+    /// Like `last_seen`, but only for commands that differ in more than a date or a long number.
     pub(crate) fn last_seen_by_id(&self) -> Option<HostTime> {
         self.by_id.iter().map(|variant| variant.last).max()
     }
@@ -174,7 +174,8 @@ impl Variants {
         codec::read_beside_schedule(rows, VARIANTS_SLOT)
     }
 
-    /// Writes the record unless it is stored already. The examples give way if it does not fit.
+    /// Writes the record unless it is stored already. If it does not fit, the examples lose their
+    /// commands and schemas.
     pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
         if codec::encode(&self).chars().count() > ROW_CHARS
             && let Some(suspicion) = &mut self.suspicion

@@ -23,8 +23,8 @@ pub(super) fn outcome(entry: &Entry) -> String {
     }
 }
 
-/// Returns why a lease ended. Earlier versions have stored the name of a program that did not start
-/// with its secrets.
+/// Returns why a lease ended. If a program failed to start, earlier versions stored its name
+/// without masking secrets, so they are masked here.
 pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
     let text = entry.reason.as_ref()?;
     Some(match entry.ending {

@@ -231,8 +231,8 @@ impl DueTimes {
         }
     }
 
-    /// Returns them for a job or a hook. One that is unknown is empty, so that none is inherited
-    /// from an enclosing job.
+    /// Returns the due times as environment variables for a job or a hook. An unknown last due time
+    /// is set to an empty value, so that it is not inherited from an enclosing job.
     pub(crate) fn variables(&self) -> Vec<(&'static str, String)> {
         let Some(due) = self.due.clone() else {
             return Vec::new();

@@ -106,8 +106,9 @@ fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&
     kept.map(|(_, entry)| entry).collect()
 }
 
-/// Returns the severities of the named keys, and of all that `dblock_key_trouble` has, even if that is
-/// 0: the shipped rules take a diagnosis without a severity for that of an earlier version.
+/// Returns the severities of the named keys and of all keys in `dblock_key_trouble`, even a
+/// severity of 0: the shipped rules assume that a diagnosis without a severity comes from an
+/// earlier version.
 fn severities(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
     let troubles = labelled(overview.troubles(), named);
     let mut keys = BTreeSet::from_iter(troubles.into_iter().map(|(key, _)| key));

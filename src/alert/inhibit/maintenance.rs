@@ -8,7 +8,7 @@ use crate::health::{Diagnosis, DiagnosisKind, Facts, Symptom};
 use crate::lock::Holder;
 use crate::output::sentences::{at_host, end_of, note};
 
-/// Returns the diagnosis in other words, if a block with an end is all that is wrong.
+/// Returns the diagnosis reworded as maintenance, if a block with an end is the only problem.
 pub(in crate::alert) fn diagnosis(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagnosis> {
     if kind == DiagnosisKind::Blocked {
         let block = facts.oldest_row(Holder::is_maintenance)?;

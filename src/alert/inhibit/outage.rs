@@ -20,14 +20,14 @@ use crate::system::moment::{HostTime, StoreTime};
 /// How long a job may take to run again by itself.
 const RECOVERY: Duration = Duration::from_secs(3600);
 
-/// The start of a line and that of `dblock alert` may race at the beginning of an outage.
+/// At the beginning of an outage, a job's start may race with the start of `dblock alert`.
 const SAME_MINUTE: Duration = Duration::from_secs(60);
 
-/// A line that has not looked at the store for longer than this was not being started, as on a host that
-/// was off. It knows nothing of that time.
+/// If `dblock alert` has not read the store for longer than this, it was not being started, as on a
+/// host that was off. The store's state during that time is unknown.
 const LONGEST_PAUSE: Duration = Duration::from_secs(75 * 60);
 
-/// How long an outage is taken to have lasted when such a line notices it.
+/// How long an outage is assumed to have lasted if it is noticed after more than `LONGEST_PAUSE`.
 const UNNOTICED: Duration = Duration::from_secs(15 * 60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,16 +36,17 @@ pub(in crate::alert) struct Outage {
     /// The outage began between this and `noticed`.
     last_seen: StoreTime,
     noticed: HostTime,
-    /// When the line could use the store again.
+    /// When `dblock alert` could use the store again.
     ended: StoreTime,
-    /// The keys whose jobs it has kept from running, or has stopped.
+    /// The keys whose jobs the outage has kept from running, or has stopped.
     jobs: BTreeSet<String>,
-    /// The keys without a schedule whose runs it has stopped. Those of an earlier outage have been sent.
+    /// The keys without a schedule whose runs the outage has stopped. Keys from an earlier outage
+    /// are left out, because they have already been sent.
     unscheduled: BTreeSet<String>,
 }
 
 impl Outage {
-    /// Looks at the keys when the store is back.
+    /// Finds the jobs that an outage has affected, once the store is back.
     pub(in crate::alert) fn new(
         overview: &Overview,
         known: &BTreeMap<Key, LedgerEntry>,
@@ -81,7 +82,7 @@ impl Outage {
         outage
     }
 
-    /// Two outages are one if the jobs have had no time to recover between them.
+    /// Merges two outages if the jobs have had no time to recover between them.
     pub(in crate::alert) fn joined_to(mut self, earlier: Option<Self>) -> Self {
         if let Some(earlier) = earlier.filter(|it| self.last_seen.since(it.ended) < RECOVERY) {
             self.last_seen = earlier.last_seen;
@@ -158,7 +159,7 @@ impl Outage {
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             return false;
         };
-        // A person has to look at what such a run had done.
+        // Under `--at-most-once`, a person has to check how far the run got.
         if facts.host_of_only_run().is_some() {
             return false;
         }
@@ -192,7 +193,7 @@ impl Outage {
 
     /// Returns whether a gap has begun with the outage.
     pub(in crate::alert) fn has_caused_gap(&self, facts: Facts<'_>, gap: Missed) -> bool {
-        // The due time of a run that it has stopped lies before it.
+        // A run that the outage has stopped was due before the outage began.
         let may_be_stopped = self.jobs.contains(facts.key.as_str())
             && (facts.schedule).is_some_and(|it| it.job.next_due(gap.first) >= self.last_seen);
         (gap.first >= self.last_seen || may_be_stopped) && gap.first <= self.ended

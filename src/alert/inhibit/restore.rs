@@ -25,7 +25,7 @@ pub(in crate::alert) struct SeenSuccess {
     host: String,
     /// The last due time that had been missed by then.
     last_miss: StoreTime,
-    /// When the store was first found not to have it.
+    /// When this host first found the success missing from the store.
     lost_since: Option<StoreTime>,
 }
 
@@ -46,7 +46,8 @@ impl SeenSuccess {
                 seen.lost_since.get_or_insert(state.job.now);
                 return Some(seen);
             }
-            // After `resolve` the store still lacks it, and a second restore would undo only that.
+            // After `resolve` the store still lacks the success. Remember the success, because a
+            // second restore would undo only the resolution.
             if state.job.last_success().is_none_or(|(_, at)| at < seen.at) {
                 seen.lost_since = None;
                 return Some(seen);
@@ -73,7 +74,7 @@ impl SeenSuccess {
 #[derive(Clone, Copy)]
 pub(in crate::alert) struct Restore<'a> {
     pub noticed: StoreTime,
-    /// `None` if only another host has seen it, or if the job has no schedule.
+    /// The lost success. `None` if only another host has seen it, or if the job has no schedule.
     success: Option<&'a SeenSuccess>,
 }
 
@@ -100,7 +101,7 @@ impl Restore<'_> {
             || failed_run.is_some_and(|run| is_new(run.grant_time()));
         let lacks_success = kind.policy().symptom != Symptom::Other;
         let is_settled = job.records.was_ever_settled() && is_new(Some(job.since()));
-        // A due time that maintenance has held back was no chance.
+        // A due time during maintenance does not count as a chance to run.
         let unblocked = facts.schedule.and_then(ScheduleState::end_of_maintenance);
         let could_run_from = self.noticed.max(unblocked.unwrap_or_default());
         lacks_success
@@ -138,7 +139,8 @@ impl Restore<'_> {
             .warning_if(true)
     }
 
-    /// Describes due times that only seem missed, if these are such.
+    /// Returns the diagnosis for a gap that only seems missed because of the restore, or `None` for
+    /// a later gap.
     pub(in crate::alert) fn diagnosis_of_gap(
         &self,
         gap: Missed,

@@ -26,12 +26,12 @@ enum JobAnswer {
 /// The crontab that some answers lead to.
 pub(crate) struct Draft {
     pub text: String,
-    /// The numbers of the comments that it has gained, in order.
+    /// The line numbers of the added comments, in order.
     new_lines: Vec<usize>,
 }
 
 impl Draft {
-    /// Returns the number that one of its lines has in the original.
+    /// Maps a line number in the draft to the line number in the original crontab.
     pub(crate) fn original_line(&self, line: usize) -> usize {
         line - self.new_lines.partition_point(|new| *new < line)
     }
@@ -49,7 +49,7 @@ impl Answers {
         Self(answers)
     }
 
-    /// Gives another key to the job on a line, whose comment must not name one.
+    /// Sets the key of the job on `line`. The job's comment must not already name a key.
     pub(crate) fn set_key(&mut self, line: usize, key: &str) {
         if let Some(JobAnswer::Lock(lock)) = self.0.get_mut(&line) {
             key.clone_into(&mut lock.key);
@@ -107,7 +107,7 @@ impl JobAnswer {
     /// Returns `None` if there is nothing to record.
     fn from_proposal(proposal: &Proposal) -> Option<Self> {
         match proposal.placement {
-            // Until a person has looked at it, --check has to go on mentioning its doubt.
+            // `--check` has to keep reporting the doubt until a person has reviewed the job.
             Placement::OneHost if !proposal.is_new && !proposal.is_answered => None,
             Placement::OneHost => proposal.for_one_host.clone().map(Self::Lock),
             Placement::EveryHost | Placement::Unchanged => {

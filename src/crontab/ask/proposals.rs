@@ -27,24 +27,24 @@ pub(crate) struct Proposal {
     /// The job's line.
     pub text: String,
     pub placement: Placement,
-    /// Why, and what the user can do about it. Each is a clause.
+    /// The reasons for the placement, and what the user can do about them. Each is a clause.
     pub reasons: Vec<String>,
-    /// The line to write in its place.
+    /// The suggested replacement for the job's line.
     pub line_instead: Option<String>,
     /// Whether the user has yet to decide.
     pub is_open: bool,
-    /// Whether it can be put under the lock, and is not there yet.
+    /// Whether the job can be put under the lock, and is not locked yet.
     pub is_new: bool,
     pub has_named_key: bool,
-    /// Whether it was dealt with in an earlier conversion, so that there is nothing to say about it.
+    /// Whether an earlier conversion has dealt with the job, so that there is nothing to report.
     pub is_routine: bool,
-    /// Stands for the job in the stored answers. It is short enough for a hundred of them to fit.
+    /// Identifies the job in the stored answers. It is short enough for a hundred checksums to fit.
     pub checksum: u32,
     /// Whether a person has been asked.
     pub is_answered: bool,
     /// What the answer "one host" has to record, if anything.
     pub(super) for_one_host: Option<OneHost>,
-    /// Whether any other answer becomes a comment.
+    /// Whether an answer other than "one host" is recorded as `# dblock: skip`.
     pub can_be_marked: bool,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Proposal {
 #[derive(Clone, Debug)]
 pub(super) struct OneHost {
     pub key: String,
-    /// Each after a space.
+    /// Further options of `dblock run`, each preceded by a space.
     pub options: String,
     pub in_background: bool,
 }
@@ -153,7 +153,7 @@ impl Table<'_> {
     }
 }
 
-/// It leaves passwords out, because a checksum would allow guessing them.
+/// Returns a job's checksum. Passwords are left out, because a checksum would allow guessing them.
 fn checksum(job: &JobLine<'_>) -> u32 {
     let command = without_piped_password(job.command, job.command, &job.tokens);
     let identity = [
@@ -216,7 +216,8 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         // A comment would silence --check, which has to go on warning of such a script.
         let is_only_a_warning = matches!(gravest, Doubt::LooksForItself(_));
         if !is_only_a_warning {
-            // Some hosts may get the line that is shown, and others this answer.
+            // Some hosts may get the suggested line and others the answer "one host", so both need
+            // the same key.
             let shows_line = proposal.line_instead.is_some();
             proposal.for_one_host = Some(OneHost {
                 key: if shows_line { wrapper.fixed_key() } else { key },
@@ -257,7 +258,8 @@ fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
 }
 
 impl Proposal {
-    /// Returns whether the user has to confirm it, although dblock has nothing to say about it.
+    /// Returns whether the user has to confirm the proposal, although dblock has no doubt about the
+    /// job.
     pub(crate) fn is_plain(&self) -> bool {
         self.is_open && self.reasons == [NO_DOUBT]
     }

@@ -23,7 +23,7 @@ pub(crate) struct StoredJob {
 /// A doubt about the key of a job that only the user can settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeyDoubt {
-    /// This other key has the job's name and times. If it is the same job, that runs twice.
+    /// Another key has the job's name and times. If both keys are for one job, the job runs twice.
     Twin(String),
     /// Another crontab has the job's key. If it is for another job, only one of the two runs.
     Taken,
@@ -35,7 +35,7 @@ pub(crate) struct StoredJobs<'a> {
     has_jobs: bool,
     /// The jobs that have a key of this crontab.
     own: HashMap<&'a str, &'a StoredJob>,
-    /// The others, by their keys without checksums.
+    /// All other jobs, indexed by key without the checksum.
     by_name: HashMap<&'a str, Vec<&'a StoredJob>>,
 }
 
@@ -80,7 +80,8 @@ impl<'a> StoredJobs<'a> {
     pub(crate) fn gone(&self) -> Vec<&'a StoredJob> {
         let others = self.by_name.values().flatten().copied();
         let mut gone = Vec::from_iter(others.filter(|stored| stored.crontab == Some(self.crontab)));
-        // A crontab that has jobs, but none that the store knows, may just have the same user.
+        // If the store knows none of this crontab's jobs, the stored jobs may come from an
+        // unrelated crontab of the same user.
         let may_be_unrelated = self.has_jobs && self.own.is_empty();
         gone.retain(|job| job.is_only_here || !may_be_unrelated);
         gone.sort_by_key(|job| &job.key);

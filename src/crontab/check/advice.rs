@@ -99,7 +99,8 @@ fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
             }
         }
     }
-    // Otherwise each entry is right, but may not start when its author thinks. Once is enough for that.
+    // With no wrong `--every`, the entries may still not start when their author expects. Report
+    // that only once.
     let mut lines = jobs.iter().flatten();
     if notes.is_empty()
         && let Some(line) = lines.find(|line| line.job.ignored_cron_tz().is_some())

@@ -18,7 +18,8 @@ pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec
         let start = table.jobs.partition_point(|job| job.line < line);
         let end = table.jobs.partition_point(|job| job.line < next_line);
         let below = &table.jobs[start..end];
-        // Any job may be a script that calls dblock. But if the calls are above, they were meant.
+        // Any job below may be a script that calls dblock. But if all visible calls are above the
+        // variable, it was meant for them.
         let has_run_above = first_run.is_some_and(|job| job.line < line);
         let is_misplaced = below.is_empty() || (has_run_above && !below.iter().any(runs_job));
         if is_misplaced && !list.is_empty() {
@@ -37,7 +38,8 @@ pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec
         let assigned = (locked.before.iter())
             .find_map(|word| word.text.strip_prefix(PREFER)?.strip_prefix('='));
         for (setting, list) in [("--prefer", locked.value("prefer")), (PREFER, assigned)] {
-            // In a command, the shell expands what cron leaves as it is in a variable.
+            // The shell expands `$` and backticks in a command, whereas cron leaves them in a
+            // crontab variable.
             if let Some(list) = list.filter(|it| !it.contains(['$', '`'])) {
                 notes.extend(unmatched_host(setting, list, host).map(|text| job.note(text)));
             }

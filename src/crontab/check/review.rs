@@ -159,8 +159,10 @@ fn review_conversion(
     Review { texts, doubt }
 }
 
-/// Behind `-o pipefail`, the rules take a whole script for one argument, which may look like a URL. They have to,
-/// because earlier versions convert by them. But dblock suggests that option, so it must raise no doubt by itself.
+/// Returns the doubts that apply both with and without `-o pipefail`. After that option, the rules
+/// treat the whole script as one argument, which may look like a URL. The rules cannot change,
+/// because earlier versions convert by them. But dblock suggests the option, so it must not raise a
+/// doubt by itself.
 fn doubts_about_both(
     original: &JobLine<'_>,
     without_pipefail: &JobLine<'_>,

@@ -78,7 +78,7 @@ impl<'a> Script<'a> {
         Some((and_or, commands(and_or).find(|it| has_work(it.tokens))?))
     }
 
-    /// Returns whether the user has not declared with `|| true` that a failure is fine.
+    /// Returns whether a failure counts, which it does unless the user ignores it with `|| true`.
     pub(super) fn counts_failure_of(self, and_or: &AndOr<'_>) -> bool {
         let last = and_or.pipelines.last().filter(|last| last.runs_on_failure);
         let ends_in_true =

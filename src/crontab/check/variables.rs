@@ -19,7 +19,8 @@ pub(super) fn refused_variables<'a>(table: &'a Table<'_>) -> impl Iterator<Item 
 fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
     match value.chars().next() {
         _ if format == Format::Busybox => None,
-        // Some crons accept that. In a user's crontab it cannot go unnoticed, because crontab(1) refuses it.
+        // Some crons accept an empty value. In a user's crontab it cannot go unnoticed, because
+        // crontab(1) refuses it.
         None if format == Format::System => Some("write \"\" for an empty value"),
         Some(quote @ ('"' | '\'')) if !matches!(value[1..].split_once(quote), Some((_, ""))) => {
             Some(

@@ -1,4 +1,5 @@
-//! The reasons why a job may not do on one host of several what it did on a single host.
+//! The reasons why a job may behave differently on one of several hosts than it did on a single
+//! host.
 
 use std::fmt;
 
@@ -136,8 +137,8 @@ fn doubt_about_test(job: &JobLine<'_>) -> Doubt {
     }
 }
 
-/// A test of the date is the same on each host. But on the other days it must not count as a
-/// failure, and the conversion sees to that only for its usual form.
+/// A date test has the same result on each host. But a false test must not count as a failure of
+/// the job, and the conversion ensures that only for the usual form, `[ $(date …) = … ] && JOB`.
 fn is_harmless_date_test(test: &ShellStep, has_usual_form: bool) -> bool {
     let asks_date = test.arguments().any(|word| word.contains("date "));
     let cannot_fail_the_job = has_usual_form || test.is_condition || test.operator_after == "||";

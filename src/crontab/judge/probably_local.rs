@@ -8,7 +8,7 @@ use crate::crontab::read::steps::{ShellStep, is_among};
 /// Words that show a job to be the application's, whatever else its name has.
 const BUSINESS: &str = "billing charge export import invoice invoices notify send sendmail";
 
-/// Programs that only handle files. Whether the hosts share those is not written in a line.
+/// Programs that only handle files. A crontab line does not show whether the hosts share the files.
 const FILE_TOOLS: &str = "chgrp chmod chown find mkdir mv rm rmdir touch truncate xargs";
 
 /// Where a system and the usual control panels keep the programs that look after it.

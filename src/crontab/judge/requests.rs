@@ -35,14 +35,15 @@ pub(super) fn transfers_file(request: &ShellStep) -> bool {
         || arguments_beside_url(request).any(substitutes_file)
 }
 
-/// As `NAME@FILE` does, unlike `NAME=TEXT`.
+/// Returns whether a value of `--data-urlencode` reads a file: `NAME@FILE` does, `NAME=TEXT` does
+/// not.
 fn encodes_file(data: &str) -> bool {
     data.split('=')
         .next()
         .is_some_and(|name| name.contains('@'))
 }
 
-/// As curl does for `@FILE`, `NAME=@FILE` and `NAME=<FILE`.
+/// Returns whether an argument makes curl read a file: `@FILE`, `NAME=@FILE` or `NAME=<FILE`.
 fn inserts_file(word: &str) -> bool {
     word.starts_with('@') || ["=@", "=<"].iter().any(|it| word.contains(it))
 }
@@ -74,7 +75,8 @@ pub(in crate::crontab) fn names_file(word: &str) -> bool {
     name.is_some_and(|(_, name)| name.contains('.'))
 }
 
-/// Returns how a word may look once its commands are substituted. One at its beginning supplies the server.
+/// Returns how a word may look after command substitution. A leading substitution is assumed to
+/// supply the scheme and the server.
 fn as_url(word: &str) -> String {
     let begins_with_command = word.starts_with("$(") || word.starts_with('`');
     let scheme = if begins_with_command { "https://" } else { "" };

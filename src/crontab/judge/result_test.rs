@@ -5,8 +5,9 @@ use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::{ShellStep, steps};
 
-/// Returns whether a job only tests the result of its own program, and no work gets lost in silence if that
-/// fails. Either only a message depends on it, as in `JOB; [ $? = 0 ] || mail ops`, or the job exits with it.
+/// Returns whether a job only tests the result of its own program, so that a failed test skips no
+/// work silently. Either only a message depends on the test, as in `JOB; [ $? = 0 ] || mail ops`,
+/// or the job exits with the program's status.
 pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
     let steps = steps(&job.tokens);
     let is_deciding_test = |step: &&ShellStep| step.decides() && may_be_test(step);

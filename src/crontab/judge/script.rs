@@ -22,7 +22,7 @@ const OWN_NAME: [&str; 6] = [
 const PATH_MAX: usize = 4096;
 
 pub(super) struct ScriptFile {
-    /// Its file's name without the ending.
+    /// The file name without its extension.
     stem: String,
     text: String,
 }
@@ -62,13 +62,14 @@ impl ScriptFile {
         lines.filter(|line| !line.trim_start().starts_with('#'))
     }
 
-    /// Returns the part of its host that it looks after.
+    /// Returns the part of the host that the script maintains, such as "logs".
     pub(super) fn host_local_subject(&self) -> Option<&'static str> {
         let mut commands = self.code().filter_map(shell::tokens);
         commands.find_map(|tokens| probably_local::subject_in_script(&steps(&tokens)))
     }
 
-    /// Returns the program with which it searches the processes for its own name.
+    /// Returns the program, `pgrep` or `ps`, with which the script looks for a running copy of
+    /// itself.
     pub(super) fn search_for_itself(&self) -> Option<&'static str> {
         let has_own_name = |line: &str| OWN_NAME.iter().any(|form| line.contains(form));
         // The name may be in a variable, so it need not be on the line of the search.

@@ -11,7 +11,7 @@ use crate::cli::CrontabFormat as Format;
 pub(in crate::crontab) enum Discarded {
     /// With the result of [`mailto_without_recipient`].
     Mailto(&'static str),
-    /// cronie expands it, so this one is not certain.
+    /// cronie expands a variable in `MAILTO`, so the mail may still arrive.
     VariableInMailto,
     DevNull,
     /// cronie's `-n`. `alert` exits with 0 when it has printed its message.
@@ -44,7 +44,8 @@ pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<
 pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarded> {
     let rest = after_alert(job)?;
     let is_command_option = |word: &ShellToken| word.text.split('=').next() == Some("--command");
-    // An expanded word may bring that option, and a pipe leads to a program that may deliver them.
+    // A substitution may expand to `--command`, and a pipe may lead to a program that delivers the
+    // alerts.
     let may_deliver = |token: &ShellToken| {
         is_command_option(token) || token.has_substitution() || token.is(&["|", "|&", ")"])
     };

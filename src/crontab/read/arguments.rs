@@ -24,15 +24,16 @@ pub(in crate::crontab) struct RunOption {
     pub value: Option<String>,
     /// Whether it is one of those that select the store.
     pub is_connection: bool,
-    /// Its place in the text. Of several letters after one dash, the last has the whole word, and
-    /// the others have none of it.
+    /// The option's position in the text. In a cluster such as `-qn`, the last option spans the
+    /// whole word, and the others have empty spans.
     pub span: Range<usize>,
     /// The letters of the other options in that word.
     joined: String,
 }
 
 impl RunOption {
-    /// Returns it as `text` has it, but without the options that are joined to it.
+    /// Returns the option as written in `text`, without the rest of its cluster: `-k a` for
+    /// `-qk a`.
     pub(in crate::crontab) fn alone(&self, text: &str) -> String {
         if self.span.is_empty() {
             return format!("--{}", self.name);
@@ -40,10 +41,11 @@ impl RunOption {
         text[self.span.clone()].replacen(&format!("-{}", self.joined), "-", 1)
     }
 
-    /// Returns what has to stand in its span for it to become `replacement`.
+    /// Returns the text for this option's span that replaces the option and keeps the rest of its
+    /// cluster.
     pub(in crate::crontab) fn replaced_by(&self, replacement: &str) -> String {
         match &*self.joined {
-            // Such an option has no value, so it is what it has to become.
+            // An option with an empty span is a flag without a value, so it needs no change.
             _ if self.span.is_empty() => String::new(),
             "" => replacement.to_owned(),
             joined => format!("-{joined} {replacement}"),

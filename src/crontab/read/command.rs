@@ -82,7 +82,7 @@ pub(in crate::crontab) fn are_plain_words(tokens: &[ShellToken]) -> bool {
         && !is_built_in(&tokens[0].text)
 }
 
-/// Returns `SHELL -c '…'` for the command that `tokens` end.
+/// Returns `SHELL -c '…'` for the job's command from the first of `tokens` to the end.
 pub(in crate::crontab) fn through_shell(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
     let text = &job.command[tokens[0].span.start..];
     let script = match date_test(tokens) {

@@ -28,7 +28,7 @@ pub(in crate::crontab) fn expanded_arguments(
 
 /// Returns whether a call is certain to get the variables as the crontab has them.
 pub(in crate::crontab) fn sees_variables_of_crontab(job: &JobLine<'_>, call: &ShellStep) -> bool {
-    // The words of a call within `sh -c` are none of the line's own.
+    // The words of a call within `sh -c` are not among the line's own tokens.
     let position = |word: &ShellToken| {
         let at = job
             .tokens

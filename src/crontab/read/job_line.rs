@@ -6,7 +6,7 @@ use super::variables::Variables;
 use crate::cli::CrontabFormat as Format;
 use crate::crontab::note::LineNote;
 
-/// What cron gives to a job unless the crontab sets them.
+/// The `SHELL` and `PATH` that cron gives to a job unless the crontab sets them.
 pub(crate) const DEFAULT_SHELL: &str = "/bin/sh";
 pub(crate) const DEFAULT_PATH: &str = "/usr/bin:/bin";
 
@@ -27,15 +27,16 @@ pub(in crate::crontab) struct JobLine<'a> {
     pub tokens: Vec<ShellToken>,
     /// Blanks, a comment, standard input and the line end.
     pub tail: &'a str,
-    /// What a `%` cuts in two, if it does.
+    /// What an unescaped `%` cuts in two, if anything: "a word" or "a quotation".
     pub cut: Option<&'static str>,
     pub variables: Variables<'a>,
     /// What follows `# dblock:` above it, and the line of that comment.
     pub directive: Option<&'a str>,
     pub directive_line: Option<usize>,
-    /// Whether a commented-out entry stands below that comment, which was probably meant for that one.
+    /// Whether a commented-out entry follows the `# dblock:` comment, which was then probably meant
+    /// for that entry.
     pub is_directive_stray: bool,
-    /// The marker of the program that has written it.
+    /// The marker of the program that manages this line, such as Ansible.
     pub marker: Option<Marker>,
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct Launch<'a> {
 }
 
 impl<'a> Launch<'a> {
-    /// Returns `None` if that is known only when cron runs the line.
+    /// Returns `None` if the user or the settings are known only when cron runs the line.
     pub(in crate::crontab) fn of(job: &JobLine<'a>, locked: &Locked<'_>) -> Option<Self> {
         if may_change_settings(locked.before) || locked.program.has_substitution() {
             return None;
@@ -90,7 +90,7 @@ impl<'a> Launch<'a> {
     fn with_options(job: &JobLine<'a>, program: &str, options: Vec<String>) -> Option<Self> {
         let mut store = StoreArgs::default();
         let mut ttl = None;
-        // Most lines have none, and clap takes longer than all the rest.
+        // Most lines have no such options, and parsing with clap takes longer than everything else.
         if !options.is_empty() {
             let start = ["dblock", "run", "--key=any"].map(str::to_owned);
             let words = start.into_iter().chain(options).chain(["job".to_owned()]);
@@ -114,7 +114,7 @@ impl<'a> Launch<'a> {
         self.passed_on(&[""])
     }
 
-    /// Returns those of them from which dblock takes settings.
+    /// Returns the crontab's variables that reach dblock and may affect its settings.
     pub(crate) fn settings(&self) -> Vec<(&'a str, &'a str)> {
         self.passed_on(&SETTINGS)
     }
@@ -128,7 +128,8 @@ impl<'a> Launch<'a> {
     }
 
     /// Returns a text that is equal for lines which reach the same store in the same way. A
-    /// `password-command` may read any variable, so with one they all count.
+    /// `password-command` may read any variable, so with `has_password_command` the other variables
+    /// count too.
     pub(crate) fn identity(&self, has_password_command: bool) -> String {
         let others = has_password_command.then(|| self.variables.digest());
         format!(
@@ -143,8 +144,8 @@ impl<'a> Launch<'a> {
         )
     }
 
-    /// Returns the passwords for a database's own clients that reach dblock.
-    /// If dblock has a password of its own there, it takes none of them.
+    /// Returns the database clients' password variables, such as `PGPASSWORD`, that reach dblock.
+    /// If the crontab also gives dblock its own password, dblock uses none of them.
     pub(in crate::crontab) fn passwords(&self) -> Vec<&'a str> {
         if !self.passed_on(&["DBLOCK_PASSWORD"]).is_empty() {
             return Vec::new();

@@ -130,8 +130,8 @@ impl<'a> Locked<'a> {
         job.is_skipped() && !job.is_directive_stray && self.is_converted(job, &NamedKeys::new())
     }
 
-    /// Returns the same for `--install`. There a person has decided about each line, so a lock that
-    /// dblock may not have written stays.
+    /// Like `yields_to_skip`, for `--install`. There a person has decided about each line, so a
+    /// lock that may have been written by someone else is kept.
     pub(in crate::crontab) fn yields_to_skip_in_install(&self, job: &JobLine<'_>) -> bool {
         let has_generated_key = self.value("key").is_some_and(looks_generated);
         self.yields_to_skip(job) && has_generated_key && job.marker.is_none()

@@ -32,7 +32,8 @@ pub(in crate::crontab) fn name_with_password(tokens: &[ShellToken]) -> Option<St
     has_argument.then_some(name)
 }
 
-/// Returns a job's name and, if that had to change because of a secret, the one of version 0.2.1.
+/// Returns a job's name and, if the name had to change because of a secret, the name that version
+/// 0.2.1 gave the job.
 pub(in crate::crontab) fn names_of(
     tokens: &[ShellToken],
     has_password: fn(&str) -> bool,
@@ -50,7 +51,7 @@ pub(in crate::crontab) fn names_of(
     (name, name_with_password(tokens).or(with_query))
 }
 
-/// Returns a generated key. The checksum is that of all that tells the job from others.
+/// Returns a generated key. The checksum covers everything that distinguishes the job from others.
 pub(in crate::crontab) fn key(name: &str, checksum: u32) -> String {
     format!("{name}-{:0CHECKSUM_DIGITS$x}", checksum & 0xffff)
 }

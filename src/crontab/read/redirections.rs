@@ -42,7 +42,7 @@ fn of_simple_command(tokens: &[ShellToken]) -> Option<&str> {
             _ => {}
         }
     }
-    // These still reach dblock.
+    // Output to `/dev/stdout` or `/dev/stderr` still reaches dblock.
     let is_elsewhere = |file: &&str| !file.starts_with("/dev/std");
     output.filter(is_elsewhere).and(errors.filter(is_elsewhere))
 }

@@ -57,7 +57,8 @@ pub(in crate::crontab) fn scheduled<'a>(
 }
 
 impl ScheduledLine<'_> {
-    /// Returns the `--every` that the lines of its job call for, if it has another.
+    /// Returns the `--every` that the job's `lines` call for, if this line's value does not fit
+    /// them.
     pub(in crate::crontab) fn corrected_every(&self, lines: &[Self]) -> Option<String> {
         let given = self.locked.value("every")?;
         let is_set_by_comment = self
@@ -90,7 +91,7 @@ impl ScheduledLine<'_> {
     pub(in crate::crontab) fn every_without_ignored_zone(&self, lines: &[Self]) -> Option<String> {
         let zone = self.ignored_zone()?;
         let fields = self.locked.value("every")?.strip_prefix(&zone)?;
-        // A line that asks more often than its job is due can serve any zone.
+        // A line that starts more often than its job is due can serve any time zone.
         let starts = times::every(self.job, lines.iter().map(|line| &line.times));
         times::fits(&starts, fields, None).then(|| fields.to_owned())
     }
@@ -130,7 +131,7 @@ pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>,
         .collect())
 }
 
-/// Returns the keys of the scheduled jobs in one crontab that cron no longer starts under another.
+/// Returns the keys of the scheduled jobs in `old` that cron no longer starts under `new`.
 pub(crate) fn abandoned_keys(old: &Table<'_>, new: &Table<'_>) -> Vec<Key> {
     let key_of = |job: &JobLine<'_>| {
         let locked = Locked::of(job).filter(|locked| locked.option("every").is_some())?;

@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use crate::system::shell::skip_substitution;
 
-/// Redirections and control operators, each before those that it begins with.
+/// Redirections and control operators. Each comes before its prefixes, so that `&&` matches before
+/// `&`.
 const OPERATORS: [&str; 20] = [
     "&>>", "<<<", "&&", "||", "|&", "&>", ">>", ">&", ">|", "<<", "<&", "<>", ";;", ";", "|", "&",
     ">", "<", "(", ")",

@@ -18,7 +18,8 @@ impl Launcher {
         let is_known = |option: &str| is_among(self.options_with_values, option);
         let has_several_letters = !option.starts_with("--") && option.len() > 2;
         match option.chars().last() {
-            // Of several letters after one dash, the last may have a value, unless the first has.
+            // In a cluster such as `-xw`, the last option may take a value, unless the first one
+            // does.
             Some(last) if has_several_letters => {
                 let first_has_value = option.get(..2).is_some_and(is_known);
                 !first_has_value && is_known(&format!("-{last}"))
@@ -291,7 +292,7 @@ fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
                 operator_after: String::new(),
             }),
         }
-        // What follows a bracket follows the last step within it.
+        // An operator after a closing parenthesis belongs to the last step inside the parentheses.
         if let Some(operator) = piece.last()
             && operator.is_control()
             && !operator.is(&["(", ")"])
@@ -358,7 +359,7 @@ fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
     }
     let mut tokens = shell::tokens(&script.text)?;
     if script.has_substitution() {
-        // The outer shell has replaced these, even between the inner one's quotes.
+        // The outer shell expands `$` and backticks, even within the inner script's quotes.
         let is_replaced =
             |token: &&mut ShellToken| token.is_word() && token.text.contains(['$', '`']);
         for token in tokens.iter_mut().filter(is_replaced) {

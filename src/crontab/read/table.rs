@@ -32,7 +32,7 @@ pub(crate) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// Without a format, it finds out whether the lines have a user field.
+    /// Parses a crontab. If `format` is `None`, detects whether the lines have a user field.
     pub(crate) fn read(
         text: &'a str,
         format: Option<Format>,

@@ -122,7 +122,7 @@ fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
     if due.includes(starts) {
         return true;
     }
-    // With a long grace, a line asks more often on purpose.
+    // With a long grace, a line deliberately starts more often than its job is due.
     let (shortest_gap, _) = due.gaps();
     grace >= shortest_gap / 2 || starts.is_never_later_than(due, grace)
 }

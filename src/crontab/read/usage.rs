@@ -6,7 +6,7 @@ use clap::error::{ContextKind, ErrorKind};
 use super::shell::{ShellToken, may_have_substitution};
 use crate::cli::{self, RunOptions, UnexpandedLine};
 
-/// The word itself may be a secret that was meant for a hook.
+/// This message does not quote the word, which may be a secret that was meant for a hook.
 const MISSING_PROGRAM: &str = "a word before -- runs as the job, and is no program in cron's PATH: \
      write a value as one word, such as 30m; a switch takes no value, and is on whenever it is given";
 
@@ -19,8 +19,8 @@ pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
         .then(|| in_one_line(&error))
 }
 
-/// Returns the usage error for `true` or `false` behind a switch, which [`refusal`] leaves out
-/// beside a substitution.
+/// Returns the usage error for `true` or `false` after a switch, which [`refusal`] omits if the
+/// options contain a substitution.
 pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Option<String> {
     let line = UnexpandedLine::parse(command_line(arguments))?;
     let error = line.stray_word()?.mistake()?;
@@ -57,7 +57,7 @@ fn likely_error(arguments: &[ShellToken]) -> Option<clap::Error> {
         return first_error(arguments);
     }
     let line = UnexpandedLine::parse(command_line(arguments))?;
-    // A missing option is none of these, because a variable may bring it.
+    // A missing option does not count, because a variable may supply it.
     let is_written_out = |error: &clap::Error| {
         [ErrorKind::TooManyValues, ErrorKind::ArgumentConflict].contains(&error.kind())
             || blames_literal_word(error)

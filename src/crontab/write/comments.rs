@@ -3,8 +3,8 @@
 use crate::crontab::read::comments::DIRECTIVE;
 use crate::crontab::read::job_line::JobLine;
 
-/// Puts `words` into the comment above a job. If that takes a new line, it becomes a part of the element of
-/// `lines` that it precedes, and the number of that line is returned.
+/// Puts `words` into the comment above a job. A new comment line is prepended to the element of
+/// `lines` that follows it, and that element's line number is returned.
 pub(in crate::crontab) fn add_to_comment(
     lines: &mut [String],
     job: &JobLine<'_>,

@@ -90,7 +90,8 @@ pub(crate) fn convert(
     host: &dyn CronHost,
 ) -> Result<Edit, LineNote> {
     let wrapped = wrap(table, options, host)?;
-    // A second pass, because a new line may be one more time of a job that is already converted.
+    // A second pass, because a new line may add another start time to a job that is already
+    // converted.
     let mut wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
     // A job that has only now been locked takes the options of any comment above it.
     for (new, old) in wrapped_table.jobs.iter_mut().zip(&table.jobs) {
@@ -121,7 +122,8 @@ fn wrap(
     let mut keys = Keys::of(table);
     for job in &table.jobs {
         changes.notes.extend(job.warning_of_cut());
-        // That program would write the line again, and no comment can be put between its lines.
+        // The program that manages the line would overwrite a conversion, and no comment can be put
+        // between its lines.
         let is_left_to_its_writer =
             job.marker.is_some() && job.directive.is_none() && options.mode != Mode::Filter;
         let keeps_lock = job.is_directive_stray && mentions_dblock(job);
@@ -175,7 +177,7 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
 
 fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
     let Wrapper { job, host, .. } = *wrapper;
-    // A host-local line takes its key too, so that the others get the keys that they always got.
+    // A host-local line reserves its key too, so that the keys of the other lines do not change.
     let JobKey { key, former } = wrapper.key(keys)?;
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
     if is_undecided && !keys.is_chosen(&key) && is_certainly_host_local(job) {
@@ -333,7 +335,8 @@ fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
 
 fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
     let mut command = command::original(job, locked.command);
-    // A ping has to go on without dblock. But one that a comment has added stays in the comment.
+    // An `--on-success` ping has to keep working without dblock, so append it to the command. A
+    // hook from a comment stays in the comment.
     let comment_has_hook = job
         .directive
         .is_some_and(|text| text.contains("--on-success"));

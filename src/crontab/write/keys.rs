@@ -92,8 +92,9 @@ impl Keys {
         Ok(job_key)
     }
 
-    /// Returns whether a conversion, with the same prefix as before, would give a job this key again once
-    /// it has its `original` command. Call it for each converted job in turn, on keys that begin empty.
+    /// Returns whether a conversion, with the same prefix as before, would give a job this key
+    /// again once it has its `original` command. Start with an empty `Keys`, and call this for each
+    /// converted job in order.
     pub(super) fn would_give(&mut self, key: &str, job: &JobLine<'_>, original: &str) -> bool {
         let fingerprint = fingerprint(job, original);
         let tokens = shell::tokens(original).unwrap_or_default();

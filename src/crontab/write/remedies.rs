@@ -6,7 +6,8 @@ use crate::crontab::judge::doubts::Doubt;
 const ACCEPT_FILTER: &str = "--success-exit 1";
 const ALLOW_OVERLAP: &str = "--leftovers leave";
 const UNSEEN_FAILURES: &str = "dblock then no longer sees its failures";
-/// `--install` marks an entry that it leaves unchanged. Edited below that comment, it would run on every host.
+/// `--install` puts `# dblock: skip` above an entry that it leaves unchanged. If the user edited
+/// the entry but kept the comment, the job would run on every host.
 const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' above it, and convert again";
 const TAKE_OUT_OF_LOCK: &str = "put '# dblock: skip' above it, and convert again";
 pub(in crate::crontab) const CORRECT_TIMES_FIRST: &str =

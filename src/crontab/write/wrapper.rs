@@ -19,7 +19,7 @@ use crate::system::shell::quote;
 pub(crate) struct ConvertOptions<'a> {
     /// The beginning of all generated keys.
     pub prefix: &'a str,
-    /// The path of dblock, for a crontab in whose `PATH` it is not.
+    /// The path of dblock, used if the crontab's `PATH` does not have it.
     pub program: &'a str,
     /// The options that select the store, each after a space.
     pub store: &'a str,
@@ -164,8 +164,8 @@ impl<'a> Wrapper<'a> {
         job.escaped(&start)
     }
 
-    /// Returns the options that select the store. BusyBox's crond passes no variable of dblock's
-    /// on, so if the line would find no store without them, options stand in for them.
+    /// Returns the options that select the store. BusyBox's crond does not pass `DBLOCK_URL` and
+    /// `DBLOCK_CONFIG` on, so they become options if the line would otherwise find no store.
     fn store_options(&self) -> String {
         let given = self.options.store.to_owned();
         let setting = |options: &str| self.launch(options).map(|launch| self.host.store(&launch));

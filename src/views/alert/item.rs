@@ -37,7 +37,7 @@ pub(super) struct AlertItem {
     output: Option<String>,
     command: Option<String>,
     next_due: Option<String>,
-    /// The last two as the text shows them, with their labels.
+    /// `command` and `next_due` as the text shows them, with their labels.
     #[serde(skip)]
     facts: Vec<(&'static str, String)>,
     /// The diagnosis in full, if the item has one.

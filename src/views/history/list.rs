@@ -129,7 +129,8 @@ impl HistoryTable {
         text
     }
 
-    /// Returns the output of a job. A terminal gets only the end of all but the latest.
+    /// Returns the output of a job. On a terminal, only the latest output is shown in full, and
+    /// earlier ones are cut to their last lines.
     fn quote(&self, output: &str, is_latest: bool) -> String {
         let is_whole = is_latest || self.screen.is_none();
         let surplus = output.lines().count().saturating_sub(Self::EARLIER_LINES);
@@ -278,7 +279,7 @@ pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
 pub(super) fn holder(kind: Kind, who: &Claimant) -> String {
     plain(&match kind {
         Kind::Run => format!("{}:{}", at_host(who), who.pid),
-        // The process that took it exited long ago.
+        // The process that took the lease exited long ago, so its pid is left out.
         Kind::Acquire | Kind::Block => at_host(who),
     })
 }

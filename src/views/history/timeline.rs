@@ -476,7 +476,7 @@ pub(super) mod tests {
         };
         assert_eq!(span(9000, None), (1000, 9000));
         assert_eq!(span(9000, Some(8500)), (500, 9000));
-        // By a host's clock that is late.
+        // The host's clock is behind.
         assert_eq!(span(1500, None), (1000, 2000));
         let nothing = HistoryChart::new(&[], &[], &[], LanesArg::Key, HOUR, None);
         assert_eq!((nothing.from, nothing.length()), (0, HOUR));

@@ -327,7 +327,7 @@ fn waiter_table(waiters: &[&Waiter], screen: Option<Screen>) -> String {
 }
 
 fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> String {
-    // Beside long keys, the next due time is the last to go.
+    // When long keys leave little room, the next due time is the last column to be dropped.
     let has_due_times = keys.iter().any(|key| overview.schedule_of(key).is_some());
     let columns = [
         column("KEY", WHOLE, 0),

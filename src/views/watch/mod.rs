@@ -228,7 +228,7 @@ struct List {
     filter: String,
     /// The lines that pass the filter.
     shown: Vec<KeyedLine>,
-    /// Those of them that have a key, as indexes of `shown`.
+    /// The shown lines that have a key, as indexes of `shown`.
     rows: Vec<usize>,
     /// An index of `rows`.
     selected: usize,

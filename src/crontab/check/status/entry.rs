@@ -1,5 +1,5 @@
-//! The entry to write instead of one that breaks a rule. There is one only for the plain shape of
-//! that rule, where the change cannot alter anything else.
+//! Suggests a replacement for an entry that breaks a rule. Only the simplest form of each mistake
+//! gets a replacement, because there the change has no side effects.
 
 use super::rules::{Rule, redirects_as_in_bash};
 use crate::cli::CrontabFormat as Format;
@@ -20,7 +20,7 @@ const PIPE_BREAKERS: &str = "awk head sed yes";
 
 /// The parts of an entry that a rule may change.
 struct Replacement {
-    /// With its options, apart from `-c`.
+    /// The shell and its options, apart from `-c`.
     shell: String,
     script: String,
     on_success: Option<String>,
@@ -170,7 +170,7 @@ impl Replacement {
         if is_plain && self.shell == job.shell() {
             return self.script.clone();
         }
-        // Before the quoting, so that a mask stands for a secret together with its own quotes.
+        // Mask before quoting, so that `***` replaces a secret together with its own quotes.
         let script = without_likely_passwords(&self.script);
         format!("{} -c {}", self.shell, quoted(&script))
     }

@@ -18,7 +18,8 @@ use crate::crontab::read::locked::Locked;
 use crate::crontab::read::steps::steps;
 use crate::crontab::read::table::Table;
 
-/// Returns at most one remark for each entry. Only the first of each rule explains it.
+/// Returns at most one remark for each entry. Only the first remark about a rule has the
+/// explanation.
 pub(super) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let mut explained = HashSet::new();
     let mut remarks = Vec::new();

@@ -107,7 +107,7 @@ fn is_curl_without_fail(script: Script<'_>) -> bool {
         let mut options = values_of_option(step, "-f --fail --fail-with-body -K --config");
         step.is_one_of("curl") && options.next().is_none()
     };
-    // In `curl URL/start; /opt/job`, it is not the job.
+    // In `curl URL/start; /opt/job`, curl is not the job.
     let is_other_job =
         |step: ShellStep| !step.is_one_of("curl") && role_of_step(&step) == Role::Job;
     is_program
