@@ -98,8 +98,8 @@ pub enum Renewed {
 /// The result of a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Released {
-    /// The row belonged to this grant, and is gone.
+    /// This grant held the lease, which has now ended.
     Released,
-    /// This grant had no row.
+    /// This grant held no lease.
     NotHeld,
 }

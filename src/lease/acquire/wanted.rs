@@ -14,7 +14,7 @@ use crate::system::signals::Sig;
 pub enum WaitLimit {
     /// Do not wait.
     None,
-    /// Wait up to this long, counted from the first attempt.
+    /// Wait up to this long, counted from when the caller was started.
     For(Duration),
     /// Wait indefinitely.
     Forever,

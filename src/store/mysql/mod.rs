@@ -8,17 +8,17 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `store/mod.rs`, `store/` | the operations: their packets, and the meaning of the answers |
+//! | `store/` | the operations: their packets, and the meaning of the answers |
 //! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
-//! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
+//! | `schema.rs` | the tables of `schema.sql`, their validation, their upgrades |
 //! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |
-//! | `examine.rs`, `facts.rs`, `doctor/mod.rs` | the queries of `dblock doctor`, their answers, and its checks |
+//! | `examine.rs`, `facts.rs`, `doctor/` | the queries of `dblock doctor`, their answers, and its checks |
 //! | `sql.rs`, `session.rs` | the dialect, and the settings of each packet |
 //! | `primary.rs` | finding the host that accepts writes |
 //! | `group.rs` | what a packet needs of a member of a replication group |
 //! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
-//! | `client/mod.rs`, `connect.rs`, `error.rs` | connections, and the meaning of errors |
+//! | `client/`, `connect.rs`, `error.rs` | connections, and the meaning of errors |
 //! | `codes.rs` | the server's error codes |
 //! | `blockers.rs` | the sessions that block dblock's tables |
 //! | `protocol.rs` | the login and the exchange of packets |

@@ -15,8 +15,8 @@ use crate::store::{Result, StoreError};
 const ATTEMPTS: u32 = 20;
 
 /// Applies a rule to the state rows of a key, without keeping one locked meanwhile. The rule
-/// sees all rows of the key. It is applied again if another host has changed one of them.
-/// `known` are the rows if they have just been read.
+/// sees all rows of the key. It is applied again if another host has changed a row that it
+/// writes. `known` are the rows if they have just been read.
 pub(super) fn change_state<L: LockTable, T>(
     table: &mut L,
     key: &Key,
