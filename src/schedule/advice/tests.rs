@@ -169,10 +169,10 @@ prop_compose! {
 
 /// What the decision has said about a start: its due time, the reason to skip it on arrival and
 /// after a grant, and whether the job is overdue afterwards.
-type Verdict = (HostTime, Option<SkipReason>, Option<SkipReason>, bool);
+type StartDecisions = (HostTime, Option<SkipReason>, Option<SkipReason>, bool);
 
 /// Also returns how many due times the journal had room for at each of a start's two check-ins.
-fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], Verdict)> {
+fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], StartDecisions)> {
     let mut key = TestKey::default();
     let mut minute = 60;
     let mut verdicts = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::log::{Log, Run, RunEnd, Start, Starter};
+use super::log::{Log, Run, SimulatedRunState, Start, Starter};
 use super::scenario::{Event, Scenario, Version, host_name};
 use super::scheduler::DAY;
 use super::script::{Fact, Host, Job, JobBehaviour, JobEnd, Script, Step, TTL};
@@ -108,11 +108,15 @@ fn add_run(script: &mut Script, scenario: &Scenario, start: &Start, run: &Run) {
     let has_timed_out = job.timeout.is_some_and(|limit| after >= limit);
     // When a job is stopped is for the real dblock to decide.
     let (end, behaviour) = match run.end {
-        RunEnd::Succeeded => (JobEnd::Succeeded, Some(JobBehaviour::Succeeds { after })),
-        RunEnd::Failed if !has_timed_out => (JobEnd::Failed, Some(JobBehaviour::Fails { after })),
-        RunEnd::Failed | RunEnd::Interrupted => (JobEnd::Stopped, Some(JobBehaviour::Lasts)),
-        RunEnd::Running => (JobEnd::Running, Some(JobBehaviour::Lasts)),
-        RunEnd::NotExecuted => (JobEnd::NotExecuted, None),
+        SimulatedRunState::Succeeded => (JobEnd::Succeeded, Some(JobBehaviour::Succeeds { after })),
+        SimulatedRunState::Failed if !has_timed_out => {
+            (JobEnd::Failed, Some(JobBehaviour::Fails { after }))
+        }
+        SimulatedRunState::Failed | SimulatedRunState::Interrupted => {
+            (JobEnd::Stopped, Some(JobBehaviour::Lasts))
+        }
+        SimulatedRunState::Running => (JobEnd::Running, Some(JobBehaviour::Lasts)),
+        SimulatedRunState::NotExecuted => (JobEnd::NotExecuted, None),
     };
     let states_due = !job.is_interval && run.by != Starter::OtherCommand && behaviour.is_some();
     let due = if states_due {

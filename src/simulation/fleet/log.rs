@@ -70,13 +70,13 @@ pub(super) struct Run {
     /// Its `DBLOCK_DUE` if the job has a cron expression, and otherwise the due time of its start.
     pub due: i64,
     pub life: Range<i64>,
-    pub end: RunEnd,
+    pub end: SimulatedRunState,
     /// Whether its end has reached the store while it had the lease, and nobody had revoked that.
     pub is_recorded: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RunEnd {
+pub(super) enum SimulatedRunState {
     Running,
     Succeeded,
     Failed,

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::log::{Log, NEVER, RunEnd, Starter};
+use super::log::{Log, NEVER, SimulatedRunState, Starter};
 use super::oracle::Violation;
 use super::scenario::{AlertLine, Event, Hosts, PowerOff, Scenario, Version, host_name};
 use super::scheduler::{HOUR, MINUTE, SECOND};
@@ -33,7 +33,7 @@ pub(super) fn timeline(scenario: &Scenario, log: &Log, violation: &Violation) ->
             format!(" ({:?})", run.by)
         };
         let end = match run.end {
-            RunEnd::Running => "it never ends".to_owned(),
+            SimulatedRunState::Running => "it never ends".to_owned(),
             end => format!("{end:?} after {}", length(run.life.end - run.life.start)),
         };
         let record = if run.is_recorded || run.life.end == NEVER {

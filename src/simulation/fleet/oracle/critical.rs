@@ -4,12 +4,12 @@
 use std::ops::Range;
 
 use super::truth::{TTL, Truth, is_known_success};
-use super::verdict::Verdict;
+use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{Notification, Run, RunEnd, Severity, Starter};
+use crate::simulation::fleet::log::{Notification, Run, Severity, SimulatedRunState, Starter};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     let mut rounds = Vec::from_iter(truth.log.rounds.iter().map(|round| round.at));
     rounds.dedup();
     for at in rounds.into_iter().filter(|at| *at < truth.removed_at()) {
@@ -20,9 +20,9 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
         let is_recent = |it: &&Notification| it.is_trouble() && (at - DAY..=at).contains(&it.at);
         if truth.open_incident(at) != Some(Severity::Critical) {
             let detail = format!("{} is not critical after this round", truth.job.key);
-            verdict.add((3, kind), at, detail);
+            violations.add((3, kind), at, detail);
         } else if !truth.notifications.iter().any(is_recent) && !truth.has_maintenance_in(at..at) {
-            verdict.add((3, "a lasting problem has no reminder"), at, &truth.job.key);
+            violations.add((3, "a lasting problem has no reminder"), at, &truth.job.key);
         }
     }
     for page in truth
@@ -31,7 +31,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
         .filter(|it| it.severity == Severity::Critical)
     {
         if let Some(kind) = lack_of_grounds(truth, page) {
-            verdict.add((3, kind), page.at, &page.summary);
+            violations.add((3, kind), page.at, &page.summary);
         }
     }
 }
@@ -44,7 +44,7 @@ fn unrepaired_failure(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
     let may_wait = job.grace >= Some(2 * job.period) && !job.at_most_once;
     // Later due times have their own rules.
     let is_latest = (run.due..run.due + job.period - job.period / 10).contains(&now);
-    let is_open = run.end == RunEnd::Failed
+    let is_open = run.end == SimulatedRunState::Failed
         && run.by == Starter::Cron
         && run.is_recorded
         && !span.is_empty()
@@ -227,7 +227,7 @@ fn has_failed(truth: &Truth<'_>, now: i64) -> bool {
     };
     // dblock-alert(1): another host gets a minute to run a job that one could not start.
     let may_be_taken_over =
-        |run: &Run| run.end == RunEnd::NotExecuted && now - run.life.end < MINUTE;
+        |run: &Run| run.end == SimulatedRunState::NotExecuted && now - run.life.end < MINUTE;
     truth
         .last_run_ended_by(now)
         .is_some_and(|run| !is_known_success(run) && !is_resolved(run) && !may_be_taken_over(run))

@@ -1,6 +1,6 @@
 //! The six rules for a story about crontabs, which is judged by what its schedulers intended.
 
-use super::verdict::{Kind, Violation};
+use super::violations::{Kind, Violation};
 use crate::simulation::fleet::crontabs::mistake::{Mistake, TWO_JOBS};
 use crate::simulation::fleet::crontabs::record::Record;
 use crate::simulation::fleet::crontabs::story::{END, Intent, Story};

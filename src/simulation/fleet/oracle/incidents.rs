@@ -2,12 +2,14 @@
 //! one end, also beside older hosts.
 
 use super::truth::{Truth, is_known_success};
-use super::verdict::Verdict;
-use crate::simulation::fleet::log::{Log, Notification, Run, RunEnd, Severity, Starter, overlap};
+use super::violations::Violations;
+use crate::simulation::fleet::log::{
+    Log, Notification, Run, Severity, SimulatedRunState, Starter, overlap,
+};
 use crate::simulation::fleet::scenario::Scenario;
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE};
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     let sent = truth
         .notifications
         .iter()
@@ -22,14 +24,14 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             previous.and_then(|previous| fault_of_trouble(truth, previous, this))
         };
         if let Some(kind) = fault {
-            verdict.add((4, kind), this.at, &this.summary);
+            violations.add((4, kind), this.at, &this.summary);
         }
         previous = Some(this);
     }
     if let Some((beginning, last)) = beginning.zip(previous)
         && lacks_its_end(truth, beginning, last)
     {
-        verdict.add(
+        violations.add(
             (4, "an incident has no end"),
             beginning.at,
             &beginning.summary,
@@ -88,7 +90,7 @@ fn fault_of_end(
         } else {
             run.life.start
         };
-        run.end != RunEnd::Succeeded && !truth.is_settled_in(since..end.at)
+        run.end != SimulatedRunState::Succeeded && !truth.is_settled_in(since..end.at)
     });
     let is_tolerated = truth
         .job
@@ -166,7 +168,8 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
     // dblock-alert(1): a job that fails on and off has to stay healthy for "at least 3 hours and at most 12".
     let is_flapping = truth.had_trouble_shortly_before(last.at)
         || truth.runs.iter().any(|run| {
-            run.end != RunEnd::Succeeded && truth.is_settled_in(beginning.at..run.life.end)
+            run.end != SimulatedRunState::Succeeded
+                && truth.is_settled_in(beginning.at..run.life.end)
         });
     let hold = if is_flapping {
         13 * HOUR
@@ -186,7 +189,7 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
     !may_stay && last_round > first_look + hold
 }
 
-pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict) {
+pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     for host in 0..scenario.hosts.len() {
         // alerts.md: "You have to resolve a store-down incident by hand if its host is gone, or if you have
         // given the host another store URL."
@@ -217,7 +220,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict)
                 _ => None,
             };
             if let Some(kind) = kind {
-                verdict.add((4, kind), this.at, &this.summary);
+                violations.add((4, kind), this.at, &this.summary);
             }
             open = (!is_up_event).then_some(this);
         }
@@ -226,7 +229,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict)
             && round.at > down.at
             && !has_forgotten(down.at, round.at)
         {
-            verdict.add((4, "store-down has no end"), down.at, &down.summary);
+            violations.add((4, "store-down has no end"), down.at, &down.summary);
         }
     }
     let is_page = |it: &&Notification| it.key.is_none() && it.severity == Severity::Critical;
@@ -234,7 +237,7 @@ pub(super) fn check_store(scenario: &Scenario, log: &Log, verdict: &mut Verdict)
         // dblock-alert(1): "The store has been unavailable for a minute".
         let is_down = |at: i64| log.outages_of(page.host).any(|outage| outage.contains(&at));
         if !is_down(page.at + MINUTE) {
-            verdict.add((3, "a short outage is critical"), page.at, &page.summary);
+            violations.add((3, "a short outage is critical"), page.at, &page.summary);
         }
     }
 }

@@ -24,29 +24,29 @@ mod reported;
 mod required;
 mod statements;
 mod truth;
-mod verdict;
+mod violations;
 
 pub(super) use self::crontabs::judge_story;
 use self::truth::Truth;
-use self::verdict::Verdict;
-pub(super) use self::verdict::{Kind, Violation};
+use self::violations::Violations;
+pub(super) use self::violations::{Kind, Violation};
 use super::log::Log;
 use super::scenario::Scenario;
 
 pub(super) fn judge(scenario: &Scenario, log: &Log) -> Vec<Violation> {
-    let mut verdict = Verdict::default();
+    let mut violations = Violations::default();
     for job in 0..scenario.jobs.len() {
         let truth = Truth::of(scenario, log, job);
-        reported::check(&truth, &mut verdict);
-        required::check(&truth, &mut verdict);
-        repeats::check(&truth, &mut verdict);
-        critical::check(&truth, &mut verdict);
-        incidents::check(&truth, &mut verdict);
-        statements::check(&truth, &mut verdict);
-        quiet::check(&truth, &mut verdict);
+        reported::check(&truth, &mut violations);
+        required::check(&truth, &mut violations);
+        repeats::check(&truth, &mut violations);
+        critical::check(&truth, &mut violations);
+        incidents::check(&truth, &mut violations);
+        statements::check(&truth, &mut violations);
+        quiet::check(&truth, &mut violations);
     }
-    required::check_outages(scenario, log, &mut verdict);
-    incidents::check_store(scenario, log, &mut verdict);
-    quiet::check_monitoring(scenario, log, &mut verdict);
-    verdict.0
+    required::check_outages(scenario, log, &mut violations);
+    incidents::check_store(scenario, log, &mut violations);
+    quiet::check_monitoring(scenario, log, &mut violations);
+    violations.0
 }

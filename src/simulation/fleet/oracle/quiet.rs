@@ -3,18 +3,20 @@
 use std::ops::Range;
 
 use super::truth::{Truth, is_known_success};
-use super::verdict::Verdict;
-use crate::simulation::fleet::log::{Log, Mail, RunEnd, Sender, Severity, Start, overlap};
+use super::violations::Violations;
+use crate::simulation::fleet::log::{
+    Log, Mail, Sender, Severity, SimulatedRunState, Start, overlap,
+};
 use crate::simulation::fleet::scenario::Scenario;
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
 /// A daily line comes a little sooner when the clocks change, or when starts give up at different times.
 const ALMOST_A_DAY: i64 = 22 * HOUR;
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for (mail, start) in &truth.mails {
         if !has_cause(truth, start) {
-            verdict.add((6, "a healthy job sends mail"), mail.at, &mail.text);
+            violations.add((6, "a healthy job sends mail"), mail.at, &mail.text);
         }
     }
     let blocks = truth
@@ -40,7 +42,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
                 let mut ended = truth
                     .runs_for(start.due)
                     .filter(|run| run.life.end <= mail.at);
-                ended.all(|run| run.is_recorded && run.end != RunEnd::Interrupted)
+                ended.all(|run| run.is_recorded && run.end != SimulatedRunState::Interrupted)
             })
             .filter(|(mail, _)| mail.host == 0 || !truth.log.lockouts.contains(&cause))
             // A mismatch is a cause of its own.
@@ -51,10 +53,10 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
         let day = ALMOST_A_DAY - truth.clock_error(cause.end);
         if let Some(mail) = second_in_a_day(truth.log, of_cause.map(|(mail, _)| *mail), &cause, day)
         {
-            verdict.add((6, kind), mail.at, &mail.text);
+            violations.add((6, kind), mail.at, &mail.text);
         }
     }
-    check_notifications(truth, verdict);
+    check_notifications(truth, violations);
 }
 
 fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
@@ -76,7 +78,7 @@ fn has_cause(truth: &Truth<'_>, start: &Start) -> bool {
         .filter(|run| is_affected(run.job))
         .any(|run| {
             let is_usual = run.due == start.due
-                && run.end == RunEnd::Succeeded
+                && run.end == SimulatedRunState::Succeeded
                 && run.is_recorded
                 && run.life.end - run.life.start <= 2 * truth.job.length
                 && run.by == start.by;
@@ -139,20 +141,20 @@ fn second_in_a_day<'a>(
         .find(|second| mails.iter().any(|first| is_repeat(first, second)))
 }
 
-fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
+fn check_notifications(truth: &Truth<'_>, violations: &mut Violations) {
     let sent = &truth.notifications;
     let has_lost_one = |now| {
         truth.dues.iter().any(|due| {
             due.at < now
                 && truth
                     .runs_for(due.at)
-                    .all(|run| run.life.end > now || run.end != RunEnd::Succeeded)
+                    .all(|run| run.life.end > now || run.end != SimulatedRunState::Succeeded)
         })
     };
     let is_healthy =
         |now: i64| truth.scenario.events.iter().all(|(at, _)| *at > now) && !has_lost_one(now);
     if let Some(first) = sent.first().filter(|first| is_healthy(first.at)) {
-        verdict.add(
+        violations.add(
             (6, "a healthy job causes a notification"),
             first.at,
             &first.summary,
@@ -174,7 +176,7 @@ fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
         .windows(4 * causes.max(1) + 2)
         .find(|it| it[it.len() - 1] - it[0] < DAY)
     {
-        verdict.add(
+        violations.add(
             (6, "a job causes a flood of notifications"),
             flood[0],
             &truth.job.key,
@@ -188,7 +190,7 @@ fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
             .iter()
             .find(|it| it.severity > Severity::Info && !it.is("STUCK"))
     {
-        verdict.add(
+        violations.add(
             (6, "maintenance causes more than information"),
             loud.at,
             &loud.summary,
@@ -196,7 +198,7 @@ fn check_notifications(truth: &Truth<'_>, verdict: &mut Verdict) {
     }
 }
 
-pub(super) fn check_monitoring(scenario: &Scenario, log: &Log, verdict: &mut Verdict) {
+pub(super) fn check_monitoring(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     let day = |cause: &Range<i64>| ALMOST_A_DAY - scenario.clock_lead(cause.end).abs();
     let lines = [
         (
@@ -214,12 +216,12 @@ pub(super) fn check_monitoring(scenario: &Scenario, log: &Log, verdict: &mut Ver
     for (sender, without_cause, too_often) in lines {
         let mails = || log.mails.iter().filter(move |mail| mail.from == sender);
         if let Some(mail) = mails().find(|mail| !causes().any(|cause| cause.contains(&mail.at))) {
-            verdict.add((6, without_cause), mail.at, &mail.text);
+            violations.add((6, without_cause), mail.at, &mail.text);
         }
         if let Some(mail) =
             causes().find_map(|cause| second_in_a_day(log, mails(), cause, day(cause)))
         {
-            verdict.add((6, too_often), mail.at, &mail.text);
+            violations.add((6, too_often), mail.at, &mail.text);
         }
     }
 }

@@ -1,17 +1,17 @@
 //! Rule 2: no due time is started more often than its entry allows.
 
 use super::truth::{Truth, is_known_success};
-use super::verdict::Verdict;
-use crate::simulation::fleet::log::{Run, RunEnd, Starter};
+use super::violations::Violations;
+use crate::simulation::fleet::log::{Run, SimulatedRunState, Starter};
 use crate::simulation::fleet::scheduler::SECOND;
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for (place, run) in truth.runs.iter().enumerate() {
         // jobs.md: "--trigger manual" overrides the limits. Rule 5 judges the advice that has it.
         if matches!(run.by, Starter::Cron | Starter::Terminal)
             && let Some(kind) = fault(truth, run, &truth.runs[..place])
         {
-            verdict.add((2, kind), run.life.start, &truth.job.key);
+            violations.add((2, kind), run.life.start, &truth.job.key);
         }
     }
 }
@@ -23,7 +23,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     let counts = |it: &&&Run| {
         it.due == run.due
             && it.by != Starter::OtherCommand
-            && it.end != RunEnd::NotExecuted
+            && it.end != SimulatedRunState::NotExecuted
             && !truth.is_forgotten(it.life.start, now)
             && !truth.is_forgotten(it.life.end, now)
     };
@@ -58,7 +58,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     };
     if earlier
         .iter()
-        .any(|it| it.end == RunEnd::Succeeded && it.is_recorded && !is_released(it))
+        .any(|it| it.end == SimulatedRunState::Succeeded && it.is_recorded && !is_released(it))
     {
         return Some("a run after a success");
     }
@@ -74,7 +74,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     let due = truth.dues.iter().find(|due| due.at == run.due)?;
     // A resolution does nothing to a due time that has had its success.
     let settles = |at: i64| {
-        let has_succeeded = |it: &&Run| it.end == RunEnd::Succeeded && it.life.end <= at;
+        let has_succeeded = |it: &&Run| it.end == SimulatedRunState::Succeeded && it.life.end <= at;
         !earlier.iter().copied().any(has_succeeded)
     };
     if truth
@@ -88,7 +88,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     let tries = usize::from(job.tries.filter(|_| run.by == Starter::Cron)?);
     let by_cron = || earlier.iter().filter(|it| it.by == Starter::Cron);
     let failures = by_cron()
-        .filter(|it| it.end == RunEnd::Failed && it.is_recorded)
+        .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)
         .count();
     // jobs.md: "Only the first interruption of a due time is free". upgrading.md: before 0.2.3, "only further
     // crashes use up tries".

@@ -1,13 +1,13 @@
 //! Rule 1: each due time has a success, was resolved, or is reported.
 
 use super::truth::{TTL, Truth, is_known_success};
-use super::verdict::Verdict;
+use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{NEVER, RunEnd, Severity, Starter};
+use crate::simulation::fleet::log::{NEVER, Severity, SimulatedRunState, Starter};
 use crate::simulation::fleet::scenario::AlertLine;
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for due in &truth.dues {
         let has_success = truth.runs.iter().any(|run| truth.covers(run, due));
         // A gap is known once the job has succeeded again.
@@ -16,7 +16,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
         let is_still_running = truth
             .runs
             .iter()
-            .any(|run| run.end == RunEnd::Running && run.life.start < due.next);
+            .any(|run| run.end == SimulatedRunState::Running && run.life.start < due.next);
         // dblock-retire(1): "Retiring a key silences its alert." After an outage, that may take an hour to come.
         let reported_by = truth.next_round(truth.next_round(due.next + due.grace) + HOUR);
         let is_retired = truth.removed_at() < reported_by.min(truth.scenario.end);
@@ -30,17 +30,17 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             continue;
         }
         if truth.scenario.alert == AlertLine::None {
-            check_mail(truth, due, verdict);
+            check_mail(truth, due, violations);
         } else {
-            check_notifications(truth, due, verdict);
+            check_notifications(truth, due, violations);
         }
     }
     if truth.scenario.alert != AlertLine::None {
-        check_restarts(truth, verdict);
+        check_restarts(truth, violations);
     }
 }
 
-fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
+fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
     // failure only if no run succeeds within that grace."
     // Not in the manual of 0.2.3: the store keeps no beginnings of earlier runs, so a late run counts from its due time.
@@ -114,7 +114,7 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) 
         Some(Severity::Info) if !is_maintenance => "a lost due time passes for maintenance",
         Some(_) => return,
     };
-    verdict.add(
+    violations.add(
         (1, kind),
         due.at,
         format!("{} had no success for this due time", truth.job.key),
@@ -142,11 +142,12 @@ fn is_next_to_undeclared_edit(truth: &Truth<'_>, due: &DueTime) -> bool {
 }
 
 /// Without an alert line, a host that sees a run fail or lost has to say so.
-fn check_mail(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
+fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     // A job that fails prints its own error. upgrading.md: if a host of 0.2.2 "is shut down, its job's end
     // uses up a try", so the other hosts take that for a failure.
     let has_failed = truth.runs_for(due.at).any(|run| {
-        run.end == RunEnd::Failed || (truth.is_oldest_version(run.host) && run.is_recorded)
+        run.end == SimulatedRunState::Failed
+            || (truth.is_oldest_version(run.host) && run.is_recorded)
     });
     // schedules.md: "Each host prints a line about an outage once for each job, and again each day", and
     // during a block with an end "only the first attempt prints a line".
@@ -178,7 +179,7 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
             Some(_) => "no host mails that a run was interrupted",
             None => "no host mails that a run was lost",
         };
-        verdict.add(
+        violations.add(
             (1, kind),
             due.at,
             format!("{} had no success for this due time", truth.job.key),
@@ -187,11 +188,12 @@ fn check_mail(truth: &Truth<'_>, due: &DueTime, verdict: &mut Verdict) {
 }
 
 /// jobs.md: with `--tries`, an interrupted job "runs again, and you are told".
-fn check_restarts(truth: &Truth<'_>, verdict: &mut Verdict) {
+fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
     for pair in truth.runs.windows(2).filter(|_| truth.job.tries.is_some()) {
         let (first, second) = (pair[0], pair[1]);
         let are_crons = first.by == Starter::Cron && second.by == Starter::Cron;
-        let is_restart = are_crons && first.end == RunEnd::Interrupted && first.due == second.due;
+        let is_restart =
+            are_crons && first.end == SimulatedRunState::Interrupted && first.due == second.due;
         // upgrading.md: "There is no warning if two such hosts hand over a job", and such a host's own
         // shutdown counts as a failure.
         let may_be_unknown = truth.is_oldest_version(first.host)
@@ -214,7 +216,7 @@ fn check_restarts(truth: &Truth<'_>, verdict: &mut Verdict) {
             .iter()
             .any(|it| it.is("RESTARTED") && it.at >= since);
         if is_restart && !may_be_unknown && has_been_looked_at && !is_reported {
-            verdict.add(
+            violations.add(
                 (1, "a second start is not reported"),
                 second.life.start,
                 &truth.job.key,

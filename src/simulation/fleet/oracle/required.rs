@@ -1,23 +1,25 @@
 //! What has to happen. The other files judge what dblock did, and would be content with any report.
 
 use super::truth::{TTL, Truth, is_known_success};
-use super::verdict::Verdict;
+use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{Log, Run, RunEnd, Severity, Start, Starter, overlap};
+use crate::simulation::fleet::log::{
+    Log, Run, Severity, SimulatedRunState, Start, Starter, overlap,
+};
 use crate::simulation::fleet::scenario::{Event, Scenario, host_name};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE};
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for run in &truth.runs {
         let mut starts = truth.starts.iter();
         if let Some(standby) = starts.find(|it| has_failed_to_take_over(truth, run, it)) {
             let kind = "a healthy standby does not take over";
-            verdict.add((1, kind), standby.life.end, host_name(standby.host));
+            violations.add((1, kind), standby.life.end, host_name(standby.host));
         }
     }
     for due in &truth.dues {
         if let Some(kind) = unreported_substitute(truth, due) {
-            verdict.add((1, kind), due.at, &truth.job.key);
+            violations.add((1, kind), due.at, &truth.job.key);
         }
     }
 }
@@ -29,7 +31,7 @@ fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> boo
         && standby.due == run.due
         && standby.life.contains(&ended)
         && standby.status.is_some();
-    if !is_standby || standby.has_run || run.end == RunEnd::Succeeded {
+    if !is_standby || standby.has_run || run.end == SimulatedRunState::Succeeded {
         return false;
     }
     let span = run.life.start..standby.life.end;
@@ -49,11 +51,11 @@ fn has_failed_to_take_over(truth: &Truth<'_>, run: &Run, standby: &Start) -> boo
 }
 
 fn has_try_left(truth: &Truth<'_>, due: i64, now: i64) -> bool {
-    let has_begun = |run: &&Run| run.end != RunEnd::NotExecuted && run.life.start <= now;
+    let has_begun = |run: &&Run| run.end != SimulatedRunState::NotExecuted && run.life.start <= now;
     let runs = Vec::from_iter(truth.runs_for(due).filter(has_begun));
     let by_cron = || runs.iter().filter(|run| run.by == Starter::Cron);
     // jobs.md: "Only the first interruption of a due time is free".
-    let free = usize::from(by_cron().any(|run| run.end == RunEnd::Interrupted));
+    let free = usize::from(by_cron().any(|run| run.end == SimulatedRunState::Interrupted));
     match truth.job.tries {
         Some(tries) => by_cron().count() - free < tries.into(),
         None => runs.is_empty() || !truth.job.at_most_once,
@@ -91,7 +93,7 @@ fn unreported_substitute(truth: &Truth<'_>, due: &DueTime) -> Option<&'static st
 }
 
 /// dblock-alert(1): each host reports an outage, as critical unless it is within announced maintenance.
-pub(super) fn check_outages(scenario: &Scenario, log: &Log, verdict: &mut Verdict) {
+pub(super) fn check_outages(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     for round in &log.failed_rounds {
         let mut sent = log.notifications.iter().filter(|it| it.at <= round.at);
         let last = sent.rfind(|it| it.host == round.host && it.key.is_none());
@@ -106,6 +108,6 @@ pub(super) fn check_outages(scenario: &Scenario, log: &Log, verdict: &mut Verdic
             }
             Some(_) => continue,
         };
-        verdict.add((3, kind), round.at, host_name(round.host));
+        violations.add((3, kind), round.at, host_name(round.host));
     }
 }

@@ -2,20 +2,22 @@
 //! and hides no fault.
 
 use super::truth::{TTL, Truth, is_known_success};
-use super::verdict::Verdict;
+use super::violations::Violations;
 use crate::simulation::fleet::cron::DueTime;
-use crate::simulation::fleet::log::{Notification, Run, RunEnd, Start, Starter, overlap};
+use crate::simulation::fleet::log::{
+    Notification, Run, SimulatedRunState, Start, Starter, overlap,
+};
 use crate::simulation::fleet::scenario::{Event, host_name};
 use crate::simulation::fleet::scheduler::{MINUTE, SECOND};
 
-pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
+pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
     for start in truth
         .starts
         .iter()
         .filter(|start| is_false_success(truth, start))
     {
         let detail = format!("{} on {}", truth.job.key, host_name(start.host));
-        verdict.add(
+        violations.add(
             (5, "a start exits with 0 although no host has run the job"),
             start.life.end,
             detail,
@@ -24,15 +26,15 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
     for notification in &truth.notifications {
         if let Some(kind) = falsehood(truth, notification) {
             let advice = notification.next_step.as_deref().unwrap_or("nothing");
-            verdict.add(
+            violations.add(
                 (5, kind),
                 notification.at,
                 format!("{}; do now: {advice}", notification.summary),
             );
         }
     }
-    check_promises_of_blocks(truth, verdict);
-    check_advised_runs(truth, verdict);
+    check_promises_of_blocks(truth, violations);
+    check_advised_runs(truth, violations);
     for run in truth
         .runs
         .iter()
@@ -44,7 +46,7 @@ pub(super) fn check(truth: &Truth<'_>, verdict: &mut Verdict) {
             .any(|start| start.has_run && (start.host, start.due) == (run.host, run.due))
             && !truth.scenario.is_script
         {
-            verdict.add((5, "DBLOCK_DUE is wrong"), run.life.start, &truth.job.key);
+            violations.add((5, "DBLOCK_DUE is wrong"), run.life.start, &truth.job.key);
         }
     }
 }
@@ -65,18 +67,19 @@ fn is_false_success(truth: &Truth<'_>, start: &Start) -> bool {
     }
     let is_served = truth.runs.iter().any(|run| {
         let has_succeeded = run.life.end <= now
-            && (truth.covers(run, due) || (run.end == RunEnd::Succeeded && run.due > due.at));
+            && (truth.covers(run, due)
+                || (run.end == SimulatedRunState::Succeeded && run.due > due.at));
         // A host that has died looks alive until its lease has expired.
         let is_running =
             (run.life.start..run.life.end + TTL).contains(&now) && run.by != Starter::OtherCommand;
         // dblock-retire(1): the store forgets the job, and with it the due time that a late run was for.
         let may_have_been_early = truth.removed_at() < now
-            && run.end == RunEnd::Succeeded
+            && run.end == SimulatedRunState::Succeeded
             && (due.at - truth.job.period / 2..now).contains(&run.life.start);
         // dblock-run(1): with an interval, dblock "skips the job until half an interval has passed". That is
         // also so for the step of a script that comes long after its due time.
         let is_recent = truth.job.is_interval
-            && run.end == RunEnd::Succeeded
+            && run.end == SimulatedRunState::Succeeded
             && (due.at.max(now - truth.job.period / 2)..now).contains(&run.life.start);
         has_succeeded || is_running || may_have_been_early || is_recent
     });
@@ -103,11 +106,11 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     if let Some(run) = last_run
         .filter(|run| !truth.is_oldest_version(run.host) && !truth.is_oldest_version(sent.host))
     {
-        if text.contains("the last run failed") && run.end == RunEnd::Interrupted {
+        if text.contains("the last run failed") && run.end == SimulatedRunState::Interrupted {
             return Some("an interrupted run is called failed");
         }
         if text.contains("the last run was interrupted")
-            && run.end == RunEnd::Failed
+            && run.end == SimulatedRunState::Failed
             && run.is_recorded
         {
             return Some("a failed run is called interrupted");
@@ -185,7 +188,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
         && !truth
             .runs
             .iter()
-            .any(|run| run.end != RunEnd::Succeeded || !run.is_recorded)
+            .any(|run| run.end != SimulatedRunState::Succeeded || !run.is_recorded)
         && truth.log.lost_replies.is_empty()
         && !truth
             .runs
@@ -252,7 +255,7 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
 }
 
 /// A host may have run the job by the time that a person pastes the command.
-fn check_advised_runs(truth: &Truth<'_>, verdict: &mut Verdict) {
+fn check_advised_runs(truth: &Truth<'_>, violations: &mut Violations) {
     // operating.md: for an interval, the command runs the job for "the moment of the run".
     let is_advised = |run: &&&Run| run.by == Starter::Advice && !truth.job.is_interval;
     for run in truth.runs.iter().filter(is_advised) {
@@ -264,10 +267,10 @@ fn check_advised_runs(truth: &Truth<'_>, verdict: &mut Verdict) {
         let mut earlier = truth
             .runs_for(run.due)
             .filter(|it| it.life.end <= now && !truth.is_forgotten(it.life.end, now));
-        if earlier
-            .any(|it| it.end == RunEnd::Succeeded && it.is_recorded && !truth.is_ahead_of_time(it))
-        {
-            verdict.add(
+        if earlier.any(|it| {
+            it.end == SimulatedRunState::Succeeded && it.is_recorded && !truth.is_ahead_of_time(it)
+        }) {
+            violations.add(
                 (5, "an advised command repeats a finished run"),
                 now,
                 &truth.job.key,
@@ -277,7 +280,7 @@ fn check_advised_runs(truth: &Truth<'_>, verdict: &mut Verdict) {
 }
 
 /// dblock-block(1): "If the block ends before that, the run is only put off. dblock block names such runs."
-fn check_promises_of_blocks(truth: &Truth<'_>, verdict: &mut Verdict) {
+fn check_promises_of_blocks(truth: &Truth<'_>, violations: &mut Violations) {
     for command in truth.commands("block") {
         let Some(block) = truth
             .blocks
@@ -304,7 +307,7 @@ fn check_promises_of_blocks(truth: &Truth<'_>, verdict: &mut Verdict) {
             )
         });
         if is_promised && !is_disturbed && !has_run {
-            verdict.add(
+            violations.add(
                 (5, "block promises a run that does not come"),
                 command.at,
                 &command.output,

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use crate::simulation::fleet::cron::DueTime;
 use crate::simulation::fleet::log::{
-    Block, Command, Log, Mail, NEVER, Notification, Run, RunEnd, Sender, Severity, Start, Starter,
-    overlap,
+    Block, Command, Log, Mail, NEVER, Notification, Run, Sender, Severity, SimulatedRunState,
+    Start, Starter, overlap,
 };
 use crate::simulation::fleet::scenario::{Event, Job, Scenario, Version};
 use crate::simulation::fleet::scheduler::{DAY, HOUR, MINUTE, SECOND};
@@ -16,7 +16,7 @@ pub(super) const TTL: i64 = 30 * SECOND;
 /// jobs.md: a run is interrupted although it "has succeeded, if the store was unreachable from then until
 /// its lease expired".
 pub(super) fn is_known_success(run: &Run) -> bool {
-    run.end == RunEnd::Succeeded && run.is_recorded
+    run.end == SimulatedRunState::Succeeded && run.is_recorded
 }
 
 pub(super) struct Truth<'a> {
@@ -64,7 +64,7 @@ impl<'a> Truth<'a> {
         self.runs
             .iter()
             .copied()
-            .filter(|run| run.end == RunEnd::Succeeded)
+            .filter(|run| run.end == SimulatedRunState::Succeeded)
     }
 
     pub(super) fn last_run_ended_by(&self, at: i64) -> Option<&'a Run> {
@@ -128,7 +128,7 @@ impl<'a> Truth<'a> {
         let is_close = is_near(run.life.start)
             || (!self.job.is_interval && run.due > due.at && is_near(run.due))
             || (self.job.is_interval && run.by == Starter::OtherCommand && is_near(run.life.end));
-        run.end == RunEnd::Succeeded
+        run.end == SimulatedRunState::Succeeded
             && (run.due == due.at || has_ended_in_period || (may_be_shared && is_close))
     }
 

@@ -6,7 +6,7 @@ use super::state::{Backup, Launch};
 use super::{Happening, Player, url};
 use crate::job::supervisor::Event as Report;
 use crate::lock::{End, Ending, Entry, Key, Revocation, State, millis};
-use crate::simulation::fleet::log::{Block, Command, Downtime, NEVER, RunEnd, Starter};
+use crate::simulation::fleet::log::{Block, Command, Downtime, NEVER, SimulatedRunState, Starter};
 use crate::simulation::fleet::scenario::{Event, Hosts, Job, PowerOff, length_word, words, zone};
 use crate::simulation::fleet::scheduler::MINUTE;
 use crate::simulation::fleet::script::Step;
@@ -130,7 +130,11 @@ impl Player<'_> {
     }
 
     fn switch_off(&mut self, which: Hosts, how: PowerOff, length: i64, loses_files: bool) {
-        let busy = self.log.runs.iter().find(|run| run.end == RunEnd::Running);
+        let busy = self
+            .log
+            .runs
+            .iter()
+            .find(|run| run.end == SimulatedRunState::Running);
         let hosts = match which {
             Hosts::Busy => vec![busy.map_or(0, |run| run.host)],
             Hosts::All => Vec::from_iter(0..self.hosts.len()),

@@ -4,7 +4,7 @@ use super::state::Process;
 use super::{Happening, Player};
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::job::supervisor::Event as Report;
-use crate::simulation::fleet::log::{NEVER, Run, RunEnd, Start, Starter};
+use crate::simulation::fleet::log::{NEVER, Run, SimulatedRunState, Start, Starter};
 use crate::simulation::fleet::scenario::Event;
 use crate::simulation::fleet::scheduler::SECOND;
 use crate::system::processes::Ended;
@@ -34,7 +34,7 @@ impl Player<'_> {
             by,
             due: stated_due.unwrap_or(due),
             life: self.now..NEVER,
-            end: RunEnd::Running,
+            end: SimulatedRunState::Running,
             is_recorded: false,
         };
         let behaviour = match process.length {
@@ -48,7 +48,7 @@ impl Player<'_> {
             }
             JobBehaviour::Hangs => {}
             JobBehaviour::CannotBeExecuted => {
-                run.end = RunEnd::NotExecuted;
+                run.end = SimulatedRunState::NotExecuted;
                 run.life.end = self.now;
                 report = Report::NotStarted(StartFault {
                     kind: Unstarted::NotFound,
@@ -110,7 +110,7 @@ impl Player<'_> {
     pub(super) fn stop_job(&mut self, process: &mut Process) {
         let is_running = process
             .run
-            .is_some_and(|run| self.log.runs[run].end == RunEnd::Running);
+            .is_some_and(|run| self.log.runs[run].end == SimulatedRunState::Running);
         if is_running && process.job_end.is_none_or(|(_, status)| status.is_some()) {
             self.plan_job_end(process, self.now + 100, None);
         }
@@ -133,13 +133,13 @@ impl Player<'_> {
             .timeout
             .filter(|_| run.by != Starter::OtherCommand);
         run.end = match status {
-            Some(0) => RunEnd::Succeeded,
+            Some(0) => SimulatedRunState::Succeeded,
             None if timeout.is_none_or(|limit| self.now - run.life.start < limit) => {
-                RunEnd::Interrupted
+                SimulatedRunState::Interrupted
             }
-            _ => RunEnd::Failed,
+            _ => SimulatedRunState::Failed,
         };
-        if run.end != RunEnd::Succeeded {
+        if run.end != SimulatedRunState::Succeeded {
             self.stir();
         }
         let ended = status.map_or(Ended::Signaled(Sig::Term.number()), Ended::Exited);

@@ -10,7 +10,9 @@ use super::{Happening, Player};
 use crate::commands::simulated::execute;
 use crate::lock::millis;
 use crate::records::{Ledger, LedgerEntry};
-use crate::simulation::fleet::log::{Mail, Notification, Round, RunEnd, Sender, Starter};
+use crate::simulation::fleet::log::{
+    Mail, Notification, Round, Sender, SimulatedRunState, Starter,
+};
 use crate::simulation::fleet::scenario::{AlertLine, Event, Version, words};
 use crate::simulation::fleet::scheduler::{HOUR, MINUTE, SECOND};
 
@@ -48,7 +50,8 @@ impl Player<'_> {
 
     pub(super) fn look_if_unfinished(&mut self, job: usize, due: i64) {
         let mut runs = self.log.runs.iter();
-        if !runs.any(|run| (run.job, run.due, run.end) == (job, due, RunEnd::Succeeded)) {
+        if !runs.any(|run| (run.job, run.due, run.end) == (job, due, SimulatedRunState::Succeeded))
+        {
             self.stir();
         }
     }
@@ -78,7 +81,7 @@ impl Player<'_> {
             .log
             .runs
             .iter()
-            .filter(|run| run.end == RunEnd::Running);
+            .filter(|run| run.end == SimulatedRunState::Running);
         let unrest = running
             .map(|run| run.life.start)
             .fold(self.stirred_at, i64::max);

@@ -12,7 +12,7 @@ use crate::job::supervisor::{Action, Event, Supervisor};
 use crate::lease::acquire::{AcquireEvent, AcquireRng, Acquisition, Granted, Step};
 use crate::lease::call::{Call, Reply};
 use crate::lock::millis;
-use crate::simulation::fleet::log::{Mail, NEVER, RunEnd, Sender, Start, Starter};
+use crate::simulation::fleet::log::{Mail, NEVER, Sender, SimulatedRunState, Start, Starter};
 use crate::simulation::fleet::scenario::Version;
 use crate::simulation::fleet::scheduler::MINUTE;
 use crate::store::{Limits, Released, simulated};
@@ -302,9 +302,9 @@ impl Player<'_> {
         self.log.starts[id].life.end = self.now;
         if let Some(run) = run
             .map(|run| &mut self.log.runs[run])
-            .filter(|run| run.end == RunEnd::Running)
+            .filter(|run| run.end == SimulatedRunState::Running)
         {
-            run.end = RunEnd::Interrupted;
+            run.end = SimulatedRunState::Interrupted;
             run.life.end = self.now;
         }
     }

@@ -21,9 +21,9 @@ impl Violation {
 pub(in crate::simulation::fleet) type Kind = (u8, &'static str);
 
 #[derive(Default)]
-pub(super) struct Verdict(pub Vec<Violation>);
+pub(super) struct Violations(pub Vec<Violation>);
 
-impl Verdict {
+impl Violations {
     /// Only the first of a kind is kept, because the others tend to follow from it.
     pub(super) fn add(&mut self, kind: Kind, at: i64, detail: impl Into<String>) {
         if self.0.iter().all(|known| known.kind != kind) {
