@@ -295,6 +295,23 @@ fn a_late_job_is_critical_although_a_mismatch_has_been_sent() {
 }
 
 #[test]
+fn an_earlier_version_that_calls_a_rescheduled_job_not_tried_is_not_contradicted() {
+    const FAILED: &str = "cron, ok 29h, failed 5h";
+    let rescheduled = format!("{FAILED}, rescheduled 10m");
+    let after_not_tried = |events: &str| {
+        let mut recipient = Recipient::default();
+        recipient.entry.open("NOT TRIED", StoreTime::EPOCH);
+        recipient.after(5, events)
+    };
+    assert_eq!(after_not_tried(FAILED), "FAILING Critical");
+    assert_eq!(after_not_tried(&rescheduled), "");
+    assert_eq!(
+        Recipient::default().after(5, &rescheduled),
+        "FAILING Critical"
+    );
+}
+
+#[test]
 fn a_stuck_run_has_not_recovered_while_it_is_being_stopped() {
     let mut recipient = Recipient::default();
     assert_eq!(recipient.after(5, STUCK), "STUCK Critical");

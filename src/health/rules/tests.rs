@@ -5,7 +5,7 @@ use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
 use crate::output::text::moment_in_zone;
-use crate::schedule::{self, CheckIn, Due, Every, JobEndCause, Stage};
+use crate::schedule::{self, CheckIn, DeclaredJob, Declarer, Due, Every, JobEndCause, Stage};
 use crate::store::RunContext;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -99,6 +99,16 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
             "unnoted" => every = None,
             "resolved" => {
                 schedule::resolve(&mut noted, "ann", "by hand", now(ago(age))).expect("no run")
+            }
+            "rescheduled" => {
+                let job = DeclaredJob {
+                    every: Every::Calendar("CRON_TZ=UTC 30 * * * *".parse().expect("a calendar")),
+                    in_other_zones: Vec::new(),
+                    grace: None,
+                    latest_start: None,
+                };
+                let crontab = Declarer::new("", "deploy", "web-2".into());
+                schedule::declare(&mut noted, &key, &job, &crontab, now(ago(age)));
             }
             "no-history" => entries.clear(),
             "refused" => refused_at = Some(StoreTime::from_unix_millis(ago(age))),
