@@ -29,12 +29,7 @@ fn a_slip_in_the_arguments_is_pointed_out_and_is_no_mistake() {
         run -k k --on-success /opt/ping rm x         =>
         run --key k rm -- x                          =>";
     for (arguments, words) in cases(table) {
-        let text = format!("0 2 * * * dblock {arguments}");
-        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
-        assert_one_note(&notes, words, &text);
-        let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
-        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_only_advice(&format!("0 2 * * * dblock {arguments}"), words);
     }
 }
 

@@ -14,6 +14,15 @@ fn advice_for(text: &str) -> Vec<Advice> {
     advice(&Table::read(text, None, &FakeHost).expect(text), &FakeHost)
 }
 
+/// Asserts that a crontab gets the advice with these words, and still passes `--strict`.
+fn assert_only_advice(text: &str, words: &str) {
+    let notes = Vec::from_iter(advice_for(text).into_iter().map(|it| it.note));
+    assert_one_note(&notes, words, text);
+    let table = Table::read(text, None, &FakeHost).expect(text);
+    assert_eq!(check(&table, &FakeHost), [], "{text}");
+    assert_eq!(review(&table, &FakeHost), [], "{text}");
+}
+
 fn is_on_host_check(advice: &Advice) -> bool {
     advice.note.text.contains("decide whether the job runs")
 }
@@ -110,11 +119,7 @@ fn an_option_that_needs_every_is_pointed_out_and_is_no_mistake() {
         0 2 * * * dblock run -k k --every 1d --prefer web-1 x   =>
         0 2 * * * dblock run -k k -- x --tries 2                =>";
     for (text, words) in cases(table) {
-        let notes = Vec::from_iter(advice_for(&text).into_iter().map(|it| it.note));
-        assert_one_note(&notes, words, &text);
-        let table = Table::read(&text, None, &FakeHost).expect(&text);
-        assert_eq!(check(&table, &FakeHost), [], "{text}");
-        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_only_advice(&text, words);
     }
 }
 
