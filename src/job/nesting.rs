@@ -1,10 +1,9 @@
 //! The leases of enclosing jobs, and whether a nested run wants one of them.
 //!
-//! A run that waits for a key that an enclosing job holds would wait forever. The
-//! environment is only a hint, because it may be a copy, or older than the lease. A
-//! lease counts as that of an enclosing job if the store has its row. It counts as
-//! proven if the file of the dblock that holds it confirms it, and if this process is
-//! a descendant of that dblock.
+//! A run that waits for a key that an enclosing job holds would wait forever. `DBLOCK_HELD` lists
+//! the enclosing leases, but is only a hint: the variable may have been copied, or have outlived a
+//! lease. A listed lease counts as enclosing if the store has its row. The lease is also proven if
+//! its lease file shows it as held, and this process is a descendant of the dblock that holds it.
 //!
 //! This module must not read the environment or ask a store.
 
@@ -106,9 +105,9 @@ pub(crate) fn candidates(outers: &[Outer], key: &Key) -> Vec<Candidate> {
     .collect()
 }
 
-/// Returns the candidate that holds the requested lock, with its row, from the
-/// store's rows under the key. Another store has no such row, and another slot is
-/// another lock.
+/// Returns the candidate that holds the requested lock, and its row among the key's `rows`. A
+/// candidate does not match if its lease is in another store, and so has no row here, or if it
+/// holds a slot other than the requested one.
 #[must_use]
 pub(crate) fn surrounding<'a, 'b>(
     candidates: &'a [Candidate],

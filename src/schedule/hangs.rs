@@ -1,6 +1,7 @@
-//! A hung run, or a block without an end, turns away every start on every host. One start a day reports
-//! that to cron. The same record chooses the start which reports that an interrupted run will not be
-//! restarted.
+//! Chooses which start reports a problem to cron, so that not every host sends mail.
+//!
+//! A hung run or an indefinite block turns away every start on every host, and one start a day
+//! reports it. Likewise, one start reports an interrupted run that will not be restarted.
 
 use super::decision::due::Due;
 use super::decision::progress::renewing_run;
@@ -28,7 +29,8 @@ impl ScheduleState {
         })
     }
 
-    /// Returns whether this start, which may not run the job, has to report the interrupted run.
+    /// Returns whether this start has to report the interrupted run. Called when the job is out of
+    /// tries, so the start cannot rerun it.
     pub(super) fn reports_abandoned_run(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let run = self.job.interrupted_run_for(due, holders);
         run.is_some_and(|run| self.reports(Some(run.token), due))
@@ -46,7 +48,7 @@ mod tests {
     use crate::schedule::Stage;
     use crate::schedule::fixtures::{TestKey, hourly, now};
 
-    /// Returns whether a start that gives up says so, while the holder of the key renews its lease.
+    /// Returns whether a refused start reports the hung run, whose lease is still being renewed.
     fn reports(key: &mut TestKey, id: i64, minute: u32) -> bool {
         let run = key.rows.get_mut(&0).expect("a lease");
         run.expires_at = now(minute).clock + 30_000;

@@ -36,7 +36,8 @@ impl Dice {
         self.script
     }
 
-    /// Returns these dice once for each other way in which the step to `after` could have gone.
+    /// Returns a copy of these dice for each option not taken in the step from `self` to `after`.
+    /// Each copy replays the step's choices up to that option, and then takes it.
     pub(super) fn alternatives(&self, after: &Self) -> impl Iterator<Item = Self> {
         (self.script.len()..after.script.len()).flat_map(move |fork| {
             let (_, options) = after.script[fork];

@@ -14,8 +14,8 @@ use crate::system::clock;
 
 const POLL: Duration = Duration::from_millis(500);
 
-/// Waits until none of these sorted keys is held. Acquiring a lock checks for a block after
-/// committing its row, so a job that has no row yet can no longer start.
+/// Waits until none of `keys`, which must be sorted, is held. No job can start unnoticed: a run
+/// commits its row before it checks for a block, so a run with no row yet will see the block.
 pub(super) fn until_free(
     session: &mut Session,
     keys: &[&Key],

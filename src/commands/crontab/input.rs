@@ -66,7 +66,8 @@ impl<'a> Input<'a> {
         } else if is_of_a_user && args.install {
             Some(Format::User)
         } else {
-            // The filter still guesses the format from the lines, because its output must not change.
+            // Let `Table::read` detect the format from the lines. Plain `dblock crontab` has always
+            // done so, and its output must stay the same.
             None
         };
         Table::read(&self.text, args.format.or(format), machine)

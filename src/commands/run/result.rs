@@ -87,7 +87,7 @@ impl RunResult {
         }
     }
 
-    /// Completes the records that go with the run's entry.
+    /// Records the stop signal in `context`, and the cause of the job's end in `due`.
     pub(super) fn note_in(&self, context: &mut RunContext, due: Option<&mut Due>) {
         context.details.stopped_by = self.stop_signal.map(signals::name);
         if let Some(due) = due {
@@ -120,7 +120,7 @@ impl RunResult {
         match (outcome, role) {
             // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
             (Outcome::Ended(_), _) => console.advise(reason),
-            // The other faults of a start name their cause.
+            // Only "command not found" gets a hint here: other launch errors state their cause.
             (Outcome::NotStarted(_), None) if reason.starts_with("command not found") => {
                 let hint = "check its name, or give its full path";
                 console.error(&ErrorMessage::from_line(reason).or_hint(hint.to_owned()));

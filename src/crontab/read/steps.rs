@@ -97,7 +97,8 @@ const LAUNCHERS: [Launcher; 9] = [
     },
 ];
 
-/// Programs that take a script after `-c`, and those of them that first take a file or a user.
+/// Programs that take a script after `-c`. Those in `WITH_OPERAND` take a file or a user first, as
+/// in `flock FILE -c SCRIPT`.
 const SHELLS: &str = "ash bash dash flock ksh runuser sh su zsh";
 const WITH_OPERAND: &str = "flock runuser su";
 
@@ -115,7 +116,7 @@ const SYSTEM_PATHS: [&str; 7] = [
 /// Programs whose first argument is the real job.
 const INTERPRETERS: &str = "ash bash dash ksh node perl php python ruby sh zsh";
 
-/// Words of the shell that stand before a command: those that make it a condition, and the rest.
+/// Shell keywords that can precede a command. Those in `CONDITIONAL` make the command a condition.
 const CONDITIONAL: &str = "case elif if until while";
 const RESERVED: &str = "! { } do done else esac fi then";
 
@@ -148,7 +149,8 @@ impl ShellStep {
         self.words[0].file_name()
     }
 
-    /// Returns the step as it would be outside an `if`, because any condition counts as a test.
+    /// Returns a copy with `is_condition` cleared. `role_of_step` treats every condition as a test,
+    /// so use this to get the role of the program itself, such as `curl` in `if curl URL`.
     pub(in crate::crontab) fn without_condition(&self) -> Self {
         Self {
             is_condition: false,
@@ -346,7 +348,8 @@ fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
     if !is_among(SHELLS, program.file_name()) || !announces_script {
         return None;
     }
-    // A further word begins another command, to which the `-c` belongs. Numbers are options' values.
+    // An extra operand starts another command, which owns the `-c`, as in `flock FILE job -c X`. A
+    // number is taken for an option's value, as in `-w 5`.
     let is_operand = |word: &&ShellToken| {
         !word
             .text

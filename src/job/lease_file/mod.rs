@@ -120,8 +120,8 @@ pub(crate) struct LeaseFile {
 }
 
 impl LeaseFile {
-    /// Creates the file, without any contents yet. Call it before the lock is
-    /// requested, so that a system without memory for it grants nothing.
+    /// Creates an empty lease file. Call this before requesting the lock, so that dblock holds no
+    /// lease yet if the file cannot be created.
     ///
     /// # Errors
     ///

@@ -22,8 +22,8 @@ pub(crate) struct Preference {
 }
 
 impl Preference {
-    /// Returns `None` if no host is preferred to this one. Any text is a list, because earlier versions
-    /// accept the variable whatever it holds.
+    /// Returns `None` if no host is preferred to this one. Never rejects `list` as malformed,
+    /// because earlier versions accept any value of `DBLOCK_PREFER`.
     pub(crate) fn of(list: &str, host: &str) -> Option<Self> {
         let names = Vec::from_iter(Self::names(list));
         let place = names.iter().position(|name| is_name_of(name, host));

@@ -27,7 +27,8 @@ pub(crate) struct Server {
     pub(super) keyring: Keyring,
     /// Shared by all connections of one store.
     pub(super) refusals: RefusedLogins,
-    /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.
+    /// Whether `doctor` is examining this one host. If so, the connection also accepts some servers
+    /// that cannot keep locks, such as a Redis replica.
     pub(crate) is_examined: bool,
     pub(crate) replica_reads: ReplicaReads,
     last_login: Arc<Mutex<Option<Range<Tick>>>>,
@@ -104,7 +105,8 @@ impl Server {
         server
     }
 
-    /// Returns when the latest login of any clone began and ended, once it has succeeded.
+    /// Returns the start and end of the latest login, which all clones of this `Server` share.
+    /// Holds `None` until that login has succeeded.
     pub(super) fn last_login(&self) -> MutexGuard<'_, Option<Range<Tick>>> {
         let login = self.last_login.lock();
         login.unwrap_or_else(PoisonError::into_inner)

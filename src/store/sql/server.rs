@@ -126,9 +126,9 @@ pub(crate) fn renewed(
     if extended && own.is_some() {
         return Ok(Renewed::Extended);
     }
-    // No row was changed, although we have a row that could have been: the
-    // servers that answered the two statements disagree. A released row that
-    // keeps its slot closed could not have been changed.
+    // The renewal changed no row, yet the read shows our row as renewable: the two statements were
+    // answered by servers that disagree. A released row that still keeps its slot closed is not
+    // renewable, so it is no contradiction.
     let contradicts = own.is_some_and(|row| match row.state {
         State::Held => true,
         State::Expired => revive == Revive::Allowed,
@@ -163,9 +163,10 @@ pub(crate) enum Success {
     Replace,
 }
 
-/// Makes an `attempt` that keeps a success in the slot, then a second attempt that replaces the
-/// success, but only if the resulting grant could be used. A single statement that also read the
-/// key's other rows would lock them in MySQL, and could deadlock.
+/// Tries to acquire the slot without overwriting a recorded success. If the slot has a success that
+/// the request may replace, and the key's other rows do not refuse the request, tries again and
+/// overwrites it. This takes two statements, because a single one would have to read the key's
+/// other rows, which in MySQL locks them and could deadlock.
 pub(crate) fn acquire(
     request: &Request,
     mut attempt: impl FnMut(Success) -> Result<Acquired>,

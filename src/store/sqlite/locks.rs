@@ -10,9 +10,10 @@ use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_state_sl
 use crate::store::sql::{self, Columns, Result, into};
 use crate::store::{Page, SWEEP, Swept};
 
-/// How far the token jumps after a reboot. It is more than the grants that a host can make before
-/// the kernel writes the first of them to the disk. It is less than the microseconds that a reboot
-/// takes, because tokens must stay below the Unix time in microseconds.
+/// How far the token jumps after a reboot, to skip tokens that a crash may have lost. The jump must
+/// exceed the number of grants that a host can make before the kernel flushes them to disk. Tokens
+/// must also stay below the Unix time in microseconds: 2^20 microseconds is about one second, and a
+/// reboot takes longer.
 const LOST: u64 = 1 << 20;
 
 /// A row, and the id of its boot.
@@ -115,9 +116,9 @@ impl Transaction<'_> {
     /// Returns whether a row with another boot id still belongs to this boot, because a
     /// container may have a boot id of its own.
     ///
-    /// It does if a live process has marked the grant. A lease held by hand has no
-    /// process: it belongs to this boot if its age by the time of day equals its age by
-    /// the boot-time clock.
+    /// The row belongs to this boot if a live process holds the file lock for its token
+    /// (`is_marked`). A manually acquired lease has no such process, so a row also counts if the
+    /// time of day and the boot-time clock agree on its age to within a second.
     fn is_of_this_boot(&self, row: &Row) -> bool {
         let since_boot = self.clock.saturating_sub(row.granted_at);
         let by_day = self.now().day.saturating_sub(row.acquired_at.unwrap_or(0));

@@ -45,8 +45,8 @@ impl<'a> Certificate<'a> {
         name::are_equal(self.fields.issuer(), subject)
     }
 
-    /// Returns whether an extension about policies is critical. The vendors' clients ignore these,
-    /// because they ask for no policy.
+    /// Returns whether a policy extension, such as certificatePolicies, is marked critical. The
+    /// databases' own clients ignore policy extensions, because they require no policy.
     pub(super) fn has_critical_policy(&self) -> bool {
         let mut extensions = self.fields.iter_extensions();
         extensions.any(|it| it.critical && is_about_policies(it.parsed_extension()))
@@ -128,8 +128,8 @@ impl<'a> Certificate<'a> {
         self.fields.iter_extensions().any(|extension| {
             let parsed = extension.parsed_extension();
             let is_unknown = parsed.unsupported() || parsed.error().is_some();
-            // rustls never sees a certificate with a critical policy, so reject its other
-            // disallowed critical extensions here.
+            // A certificate with a critical policy bypasses rustls, so this code must reject any
+            // extension that is marked critical but must not be.
             extension.critical
                 && (is_unknown || (self.has_critical_policy() && !may_be_critical(parsed)))
         })
@@ -316,7 +316,8 @@ pub(super) fn is_for(name: &str, host: &ServerName<'_>) -> bool {
     }
 }
 
-/// Returns whether a more lenient client than dblock could take a name for the host's.
+/// Returns whether a client more lenient than dblock might accept `name` for `host`, such as
+/// `*.test` for `a.test`.
 pub(super) fn resembles(name: &str, host: &ServerName<'_>) -> bool {
     let (name, host) = (
         name.to_ascii_lowercase(),

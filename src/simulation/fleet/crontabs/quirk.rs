@@ -1,4 +1,4 @@
-//! What correct lines may have, and what must not be taken for a mistake.
+//! Unusual but valid ways to write a crontab line, which dblock must not report as mistakes.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::simulation::fleet::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND
 pub(super) enum Quirk {
     None,
     Interval,
-    /// Each host starts once in the interval, less than half of it after the first.
+    /// Each host starts once per interval, less than half an interval after the first host.
     OwnTimesInAnInterval,
     RandomDelayHarmless,
     StaggeredLines,
