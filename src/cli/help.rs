@@ -114,8 +114,7 @@ pub(crate) fn is_connection(option: &Arg) -> bool {
 }
 
 /// Adds what only the help shows: examples, groups of commands, and one line in place of the
-/// connection options. Man pages and completions list every option, so they use the plain
-/// definition.
+/// connection options. Man pages and completions are made from the plain definition.
 #[must_use]
 pub fn with_help(mut command: Command) -> Command {
     command.build();

@@ -6,11 +6,12 @@ use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::Command;
+use clap::{Arg, Args as _, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;
 use roff::{Inline, Roff, bold, italic, roman};
 
+use dblock::cli::StoreArgs;
 use dblock::exit::TABLE;
 
 pub(crate) fn root() -> &'static Path {
@@ -46,8 +47,25 @@ fn pages() -> Vec<(String, Command)> {
     pages
 }
 
+/// The options of every command that has a store. Only the page of `dblock` itself describes them.
+fn common_options() -> Command {
+    StoreArgs::augment_args(Command::new("dblock").disable_help_flag(true))
+        .mut_args(|option| option.help_heading("Common options"))
+}
+
+fn is_common(option: &Arg) -> bool {
+    common_options()
+        .get_arguments()
+        .any(|it| it.get_id() == option.get_id() && it.get_help() == option.get_help())
+}
+
 fn page(name: &str, command: Command) -> String {
     let has_commands = command.has_subcommands();
+    let has_common_options = command.get_arguments().any(is_common);
+    let command = command.mut_args(|option| {
+        let is_hidden = option.is_hide_set() || is_common(&option);
+        option.hide(is_hidden)
+    });
     let man = Man::new(command)
         .title(name.to_uppercase())
         .source(concat!("dblock ", env!("CARGO_PKG_VERSION")))
@@ -63,6 +81,10 @@ fn page(name: &str, command: Command) -> String {
         man.render_subcommands_section(&mut text).expect("renders");
     }
     man.render_options_section(&mut text).expect("renders");
+    if name == "dblock" {
+        let common = Man::new(common_options());
+        common.render_options_section(&mut text).expect("renders");
+    }
     let mut text = String::from_utf8(text).expect("roff is text");
 
     let sections = root()
@@ -70,6 +92,10 @@ fn page(name: &str, command: Command) -> String {
         .join(name.trim_start_matches("dblock-"))
         .with_extension("txt");
     let mut roff = Roff::new();
+    if has_common_options {
+        let pointer = include_str!("../../man/sections/common-options.txt");
+        extra_sections(&mut roff, pointer);
+    }
     exit_status(&mut roff, name);
     extra_sections(&mut roff, &fs::read_to_string(sections).unwrap_or_default());
     see_also(&mut roff, name);
