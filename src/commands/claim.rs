@@ -218,7 +218,7 @@ struct WaitingCommand<'a, 'start> {
     has_wait_option: bool,
     /// Whether this is a scheduled start, which waits for an unreachable store by default.
     is_scheduled: bool,
-    /// Whether a person is waiting without having asked to, and needs a reason at once.
+    /// Whether a person started this scheduled job by hand, and must be told at once why it waits.
     is_manual: bool,
     is_watched: bool,
     probe: BlockerProbe<'a>,

@@ -31,7 +31,7 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
         views::config_table(&rows, screen())
     };
     output::print(&text)?;
-    // Only the store knows whether its runs trim, and this command does not connect.
+    // Whether runs trim the history is recorded in the store, and this command does not connect.
     if settings.as_ref().is_some_and(limits_the_history) && io::stderr().is_terminal() {
         session.console.notice(
             &"in a store that a version before 0.2.1 created, runs ignore history-keep until \

@@ -78,7 +78,7 @@ fn printed(text: &str) -> Result<Exit, Error> {
 /// Prints an error, and returns its exit status.
 pub(super) fn failed(error: &Error) -> Exit {
     let line = format!("{error:#}");
-    // Unlike all others, that error has its advice after a colon.
+    // `NO_STORE` is the only error whose advice follows a colon.
     let message = match line.strip_prefix(config::NO_STORE) {
         Some(advice) if advice.starts_with(':') => ErrorMessage::new(config::NO_STORE, advice),
         _ => ErrorMessage::from_line(&line),

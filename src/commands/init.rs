@@ -37,7 +37,8 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
     Ok(Exit::SUCCESS)
 }
 
-/// Waits up to `patience` for a server that is still starting, as beside a new container.
+/// Creates the tables. Waits up to `patience` for a server that is still starting, such as one in a
+/// new container.
 fn create_tables(session: &mut Session, patience: Duration) -> Result<Initialized, Error> {
     let give_up = clock::now() + patience;
     loop {

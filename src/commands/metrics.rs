@@ -54,7 +54,7 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     filter.former_keys = FormerKeys::None;
     let mut overview = read_overview(session, &filter)?;
     if let Some(unread) = &overview.unread {
-        // Missing series would resolve their alerts.
+        // Fail rather than omit series: Prometheus would resolve the alerts of missing series.
         return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
     }
     let keys = args.keys.get();

@@ -90,7 +90,8 @@ impl EnclosingLease<'_> {
             let usage = format!("held with --slots {} by the enclosing job", self.slots);
             return Err(Refused::slots_differ(claim, &usage));
         }
-        // Behind a waiting writer, a second shared lease would wait for the first.
+        // A second shared lease would queue behind any waiting writer, which waits for the first
+        // lease.
         let endless = if is_shared {
             "so waiting for it might never end"
         } else {
@@ -99,7 +100,7 @@ impl EnclosingLease<'_> {
         let why = match (&self.candidate.proof, self.candidate.outer.place) {
             (Ok(record), Some(place)) if reentrant => return Ok((record.clone(), place)),
             (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),
-            // A script would get no lease that it could pass on.
+            // Do not suggest `--reentrant` for `acquire`: the script would get no lease of its own.
             _ if claim.kind == Kind::Acquire => endless.to_owned(),
             _ => format!("{endless}; --reentrant runs the command under that lease"),
         };

@@ -15,8 +15,8 @@ use crate::store::{Limits, Store};
 use crate::system::clock::{self, Tick};
 use crate::system::turnstile::Turnstile;
 
-/// A nearby server that takes longer than this may be blocked. No server's row lock
-/// timeout is this short.
+/// A call to a nearby server that takes longer than this may be blocked. This is shorter than any
+/// server's row lock timeout.
 const SUSPICIOUS: Duration = Duration::from_millis(700);
 /// How often to check for the probe's answer, or for room at the turnstile.
 const POLL: Duration = Duration::from_millis(100);

@@ -44,7 +44,7 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
         _ => Vec::new(),
     };
     if let Invocation::Run(_) | Invocation::Acquire(_) = invocation {
-        // The first result names the file and the key, which decide what the defaults are.
+        // The first parse gives the configuration file and the key, which select the defaults.
         let with_defaults = |file| config::with_defaults(args, &matches, file, invocation.key());
         match sources.file().and_then(with_defaults) {
             Ok(Some(completed)) => {

@@ -23,7 +23,7 @@ pub(super) struct Refused {
     pub exit: Exit,
     pub reason: Option<String>,
     pub holder: Option<Box<Holder>>,
-    /// Whether cron has lately mailed the same from this host.
+    /// Whether cron has recently mailed the same problem from this host.
     pub is_repeated: bool,
     /// Follows the reason in the message, but not in the report.
     advice: String,
@@ -36,10 +36,10 @@ pub(super) enum RefusalKind {
     /// Served, but not provably the same job for the same due time.
     Dropped,
     /// Busy, but not worth an email from cron: an earlier run is still going, or another start has
-    /// reported the block or the run that hangs.
+    /// already reported the block or the hung run.
     Excused,
     OutOfTries {
-        /// Whether this is the start that notifies cron. The others are silent there.
+        /// Whether this start reports to cron. The other starts print nothing under cron.
         notifies_cron: bool,
     },
     /// A run with a higher `--order` has started.
@@ -196,7 +196,8 @@ impl Refused {
         }
         let is_outage = matches!(&refusal, Refusal::Failed(error) if error.is_outage());
         let mut refused = match refusal {
-            // A scheduled start has waited for the store, whatever its timeout.
+            // A scheduled start has already waited for the store, so do not suggest
+            // `--connect-timeout`.
             Refusal::Failed(error) => error.into(),
             other => Self::of(other, claim),
         };
@@ -271,8 +272,8 @@ fn rerun_line(key: &Key, due: &Due, details: &RunDetails, command: &[OsString]) 
     Suggester::current().run_line(key, &line)
 }
 
-/// Returns the key's diagnosis from `dblock status`. That takes a connection, which only a
-/// scheduled run can afford: it has waited a long time, and its message is emailed by cron.
+/// Returns the key's diagnosis from `dblock status`. The extra connection is worthwhile only for a
+/// scheduled run, which has already waited a long time, and whose message cron mails.
 fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
     let filter = RowFilter::of_keys(vec![key.clone()]);
     let mut overview = read_overview(&mut session.without_retries().ok()?, &filter).ok()?;

@@ -89,7 +89,8 @@ fn question(overview: &Overview, keys: &[&Key]) -> String {
     )
 }
 
-/// Resolves a key if `before` shows a reason to. The write itself notices a job that has started since.
+/// Resolves a key if `before` shows trouble. The write checks again for a job that has started
+/// since.
 fn resolve_one(
     session: &mut Session,
     before: &Overview,

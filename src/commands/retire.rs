@@ -31,7 +31,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let had_expired = operator_entries::clear_expired(&mut session, key)?;
     let overview = read_overview(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
     let has_failed = overview.facts(key).past.failures > 0;
-    // One failure is trouble only for a job that has a schedule.
+    // Check the diagnosis too: a single failure counts as trouble only for a scheduled job.
     let is_failing = has_failed && overview.diagnoses.contains_key(key);
     if !was_known && !had_expired && !is_failing {
         let hint = did_you_mean(&mut session, key);

@@ -20,7 +20,7 @@ use crate::system::clock;
 pub(super) struct Session {
     pub(super) console: Console,
     pub(super) sources: Sources,
-    /// What the store has to support, and the option that asks for it.
+    /// The capability that the store must have, and the option that requires it.
     need: Option<(&'static str, Requirement)>,
     replica_reads: ReplicaReads,
     /// The warning that the last answer came from a replica.
@@ -48,8 +48,8 @@ pub(super) fn last_grant<'a>(
         .max()
 }
 
-/// Returns how far back to read a key's skip counters: at least to its last grant, if that is known.
-/// It is a power of two in hours, so that many keys can share a query.
+/// Returns how far back to read a key's skip counters: at least to the key's last grant, if known.
+/// The result is rounded up to a power of two in hours, so that many keys can share a query.
 pub(super) fn reach_of_skips(rows: &[Holder], ended: &[Entry]) -> Option<Duration> {
     let now = clock::host_time().taken_as_store_time();
     let held = rows.iter().filter(|row| row.kind != Kind::Block);
@@ -74,7 +74,7 @@ impl Session {
         session
     }
 
-    /// Returns the session of a command that every store can serve.
+    /// Returns a session for a command that requires no particular store capability.
     pub(super) fn with(args: Option<&StoreArgs>, sources: Sources) -> Self {
         Self {
             console: Console {
@@ -198,14 +198,16 @@ impl Session {
         }
     }
 
-    /// Returns the rows of a key. A writer's intent is left out: it is shown as a waiter.
+    /// Returns the rows of a key, except those of writers that wait for shared holders. Such
+    /// writers are shown as waiters.
     pub(super) fn rows(&mut self, key: &Key) -> Result<Vec<Holder>, Error> {
         let mut rows = self.ask(|store| store.holders(Some(key)))?;
         rows.retain(|row| !row.is_intent());
         Ok(rows)
     }
 
-    /// Returns the schedule state of a key, or of all keys. An overdue one includes any run in progress.
+    /// Returns the schedule state of a key, or of all keys. Only for overdue jobs does this also
+    /// read the run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
         let schedules = self.ask(|store| store.logbooks(key))?;
         let with_run = |state: ScheduleState| {

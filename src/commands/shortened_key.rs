@@ -1,5 +1,5 @@
-//! Warns a person who means the job `report-5bb2`, and has typed `report`. That is another
-//! lock, so the command would run beside the job.
+//! Warns a user who types the key `report` but means the job `report-5bb2`. These are different
+//! locks, so the command would run at the same time as the job.
 
 use std::time::Duration;
 

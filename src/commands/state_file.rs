@@ -29,7 +29,7 @@ impl StateFile {
         Self { paths }
     }
 
-    /// Returns what `parse` makes of the first copy that it accepts.
+    /// Returns the parsed contents of the first copy that `parse` accepts.
     pub(super) fn read<T>(&self, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         self.paths
             .iter()

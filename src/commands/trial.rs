@@ -7,7 +7,7 @@ use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::store::{Acquired, End, Limits, Renewed, Revive, Store, StoreError};
 use crate::system::clock;
 
-/// Returns the limits of a store for a trial, which is not part of the history.
+/// Returns the store limits for a trial. The trial's lease is not recorded in the history.
 pub(super) fn limits(settings: &Settings) -> Limits {
     Limits {
         history: false,
@@ -28,8 +28,8 @@ pub(super) struct Trial {
 /// How long the lease of a trial lasts if it is not released.
 const OWN_TTL: Duration = Duration::from_secs(30);
 
-/// Takes a lease on a key of its own, renews it and releases it. Returns `None` while
-/// the server settles.
+/// Acquires, renews and releases a lease on a unique key. Returns `None` if the server grants
+/// nothing yet, as just after a restart.
 pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     let owner = Owner::generate();
     let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable)?;

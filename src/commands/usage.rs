@@ -18,7 +18,7 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
     }
     let asks_for_help = !error.use_stderr();
     if asks_for_help {
-        // The examples are added only now, because that defines every command.
+        // Add the examples only now, because that requires building every subcommand.
         let help = cli::with_help(cli::command()).try_get_matches_from(args);
         return print_help(&help.err().unwrap_or(error).to_string());
     }
@@ -51,7 +51,7 @@ fn subcommand(args: &[OsString]) -> Option<&str> {
 
 /// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
 fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
-    // clap puts quotes around an argument, which would be confused with the argument's own.
+    // Mask each argument separately: clap's quotes around it would be confused with its own quotes.
     let mask = |text: String, word: &str| match masking::without_passwords(word) {
         masked if masked == word => text,
         masked => text.replace(word, &masked),

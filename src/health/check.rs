@@ -21,7 +21,7 @@ pub enum Level {
     Unknown,
 }
 
-/// A key's last success as `--max-age` sees it, with its end.
+/// Whether a key's last success is within `--max-age`, and when that run ended.
 pub(crate) enum SuccessAge {
     Recent(Option<StoreTime>),
     OlderThan(Duration, Option<StoreTime>),
@@ -124,7 +124,7 @@ impl CheckResult {
         }
     }
 
-    /// Judges a key's last success. `obstacle` stands in for a missing diagnosis.
+    /// Adds the `--max-age` finding for a key. `obstacle` is shown if there is no diagnosis.
     pub(crate) fn add_success(
         &mut self,
         key: &Key,

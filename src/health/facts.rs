@@ -144,7 +144,8 @@ impl<'a> Facts<'a> {
                 .last_runner()
                 .filter(|who| job.is_none_or(|job| !job.is_other_command(who))),
         };
-        // The schedule has only the beginning of a command, but every store has a schedule.
+        // The schedule stores only a truncated command, but is available on stores without a
+        // history.
         let command = match who {
             Some(who) => who.command.clone(),
             None => job?.records.last_run()?.job.command,
@@ -227,7 +228,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// Returns the limit of a run that has not yet reached it.
+/// Returns the run's time limit, unless the run has exceeded it.
 pub(super) fn remaining_time_limit(run: &Holder) -> Option<TimeLimit> {
     run.grant
         .owner

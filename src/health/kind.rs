@@ -1,7 +1,7 @@
 //! The kinds of trouble, and the one table that says how grave each is and when it is notified.
 //!
-//! What several kinds have in common is a column of [`DiagnosisKind::policy`], so a new kind cannot fall into
-//! a default that nobody chose for it. Other files name a kind only in a rule about that kind alone.
+//! Behaviour that several kinds share is a column of [`DiagnosisKind::policy`], so a new kind must
+//! choose each value explicitly. Other files name a kind only in a rule specific to that kind.
 
 use std::fmt;
 
@@ -65,8 +65,8 @@ pub(crate) enum AlertSeverity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Alerting {
     Always,
-    /// Only while the job is overdue, because one late renewal is not worth a message. Being late
-    /// does not count as a change from other trouble either: a job in trouble is late during each
+    /// Only while the job is overdue, because one late renewal is not worth a message. A change
+    /// from other trouble to LATE is not notified either: a job in trouble is late during each
     /// retry.
     IfOverdue,
     /// Only if the mismatch is current or has recurred, and not for one extra start.
@@ -91,7 +91,8 @@ pub(crate) struct Policy {
 }
 
 impl DiagnosisKind {
-    /// Every kind. `Missed` is the least urgent, so a new kind before it has to be listed here.
+    /// Every kind. The array's length comes from `Missed`, the last variant, so a new kind that is
+    /// not listed here fails to compile.
     pub(crate) const ALL: [Self; Self::Missed as usize + 1] = [
         Self::Stuck,
         Self::HostDied,

@@ -134,7 +134,7 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
     steps.join("; or ")
 }
 
-/// Explains why a start runs nothing, if it has a warning.
+/// Returns the message for a start that did not run the job, if `remarks` has a warning.
 pub(crate) fn dropped(
     key: &Key,
     due: &Due,

@@ -25,7 +25,7 @@ pub(crate) struct Overview {
     pub free: Vec<Key>,
     /// Whether the user has asked for some of the locks only.
     pub is_filtered: bool,
-    /// Whether healthy keys that appear only in the history may be missing, because they are many.
+    /// Whether healthy history-only keys may have been left out, because there are too many.
     pub omits_old_keys: bool,
     /// Keys that are held by a host that the filter leaves out.
     pub held_elsewhere: HashSet<Key>,
@@ -163,7 +163,7 @@ impl Overview {
         blocks.map(|block| self.now + block.remaining).min()
     }
 
-    /// Returns whether a key has no lease, so that its schedule is what matters.
+    /// Returns whether a key has no lease on any host. Rows for successes and blocks do not count.
     pub(crate) fn is_idle(&self, key: &Key) -> bool {
         let is_marker = |row: &Holder| matches!(row.state, State::Done | State::Blocked);
         self.rows_of(key).iter().all(is_marker) && !self.held_elsewhere.contains(key)

@@ -18,8 +18,8 @@ pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
     is_vouched_for && is_quoted_by_dblock(job) && !reads_variable(job)
 }
 
-/// Returns whether a script has a variable that its crontab may have set. In another environment,
-/// `rm -r $DIRECTORY/*` would be another command.
+/// Returns whether a script reads a variable that its crontab may have set. Without that variable,
+/// `rm -r $DIRECTORY/*` would do something very different.
 fn reads_variable(job: &str) -> bool {
     let ends_name = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
     job.split('$').skip(1).any(|rest| {

@@ -50,13 +50,13 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
     Remedy { command, effect }
 }
 
-/// The warning beside each suggested rerun of a scheduled job. Without the variables of its crontab, a job may do
-/// something else, succeed, and so end its incident.
+/// The warning shown with each suggested rerun of a scheduled job. Without its crontab's variables,
+/// a job may do the wrong thing, still succeed, and so close its incident.
 const SET_VARIABLES: &str = "first export any variables that the job needs";
 
 /// Returns what to do before running a job with no recorded start.
 fn precautions(facts: Facts<'_>) -> String {
-    // A restore, or an edit of the times, can hide the one start that the user allows.
+    // A restore or a schedule edit can hide the one start that `--at-most-once` allows.
     if facts.past.details.has_at_most_once() {
         format!(
             "it has --at-most-once, so make sure that no host has begun this work; {SET_VARIABLES}"
@@ -66,7 +66,7 @@ fn precautions(facts: Facts<'_>) -> String {
     }
 }
 
-/// Returns the step that runs a job for which no host has tried.
+/// Returns the step that runs a job which no host has tried to start.
 pub(super) fn run_untried_job(facts: Facts<'_>) -> Option<FollowUp> {
     let command = run_line(facts, facts.last_runner()?, false)?;
     Some(FollowUp::only_on_card("run it", command).with_effect(&precautions(facts)))
@@ -75,8 +75,8 @@ pub(super) fn run_untried_job(facts: Facts<'_>) -> Option<FollowUp> {
 /// Returns the command that repeats the last run, if `who` had the same command and it is safe
 /// to offer.
 fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<String> {
-    // The history does not record `--slots`, and a run with another number would turn all
-    // others away.
+    // The history does not record `--slots`, and a rerun with the wrong number of slots would lock
+    // out all other runs.
     let has_slots = facts.past.has_slots || facts.rows.iter().any(|row| row.slots > 1);
     let last = facts.past.last.as_ref()?;
     if has_slots || last.claimant.command != who.command {
@@ -138,7 +138,7 @@ impl<'a> Rerun<'a> {
         kind: DiagnosisKind,
         headline: &str,
     ) -> Diagnosis {
-        // A host that waits for the key will not run such a job.
+        // Under `--at-most-once`, a waiting host will not rerun the job, so do not advise waiting.
         if let Some(host) = facts.host_of_only_run()
             && !facts.is_held()
         {
@@ -162,7 +162,7 @@ impl<'a> Rerun<'a> {
             (None, None) => Diagnosis::new(kind, headline, "start the job again"),
         };
         if facts.schedule.is_none() {
-            // No later due time ends this problem, and nobody may ever use the key again.
+            // Without a schedule, no later run is sure to clear the problem, so offer `resolve`.
             diagnosis = diagnosis.and(FollowUp::new(
                 "or",
                 "if it need not run again",

@@ -15,7 +15,7 @@ use crate::lock::{Key, SHARED_SLOTS, TimeLimit};
 #[serde(transparent)]
 pub struct Owner(String);
 
-/// How many bytes of an owner id identify it in the id of a nested waiter.
+/// How many leading bytes of an enclosing lease's owner id are copied into a nested waiter's id.
 const LINK: usize = 3;
 
 /// The byte of an owner id that holds the run's [`TimeLimit`], and the version that began to use it.

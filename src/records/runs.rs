@@ -1,5 +1,6 @@
 //! What the records say about a job's last runs, and how the beginning and the end of a run change them.
-//! One run is spread over the journal, the note and the repeats, each of which other versions write too.
+//! A run's data is spread over three records: `journal`, `note` and `repeats`. Other versions of
+//! dblock write these records too.
 
 use std::time::Duration;
 
@@ -36,7 +37,8 @@ pub(crate) enum RecordedRunState {
     Unrecorded,
     /// The run has recorded an interruption, or a later start has found the run dead.
     Interrupted,
-    /// The run was interrupted, but counts as ended: a person started it, or a version before 0.2.3.
+    /// The run was interrupted, but counts as ended, because it was started manually or by a
+    /// version before 0.2.3.
     Stopped,
     /// The job has succeeded, has failed, or could not be started.
     HasResult,
@@ -61,7 +63,7 @@ pub(crate) enum JobEndCause {
     NeverBegan,
 }
 
-/// How the runs for the latest due time that a host has tried have ended.
+/// The latest due time that any host has tried, and the outcome of its runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TriedDue {
     pub stamp: Stamp,
@@ -180,7 +182,7 @@ impl JobRecords {
         }
     }
 
-    /// Records whether the line of the scheduler's last run had `--tries` or `--at-most-once`.
+    /// Records whether the last scheduled run was started with `--tries` or `--at-most-once`.
     pub(crate) fn set_limits_starts(&mut self, is_limited: bool) {
         self.repeats.is_limited = is_limited;
     }
@@ -295,7 +297,7 @@ impl JobRecords {
     }
 }
 
-/// Records that a recipient has been notified of the restarts up to that for the due time `last`.
+/// Records that `recipient` has been notified of all restarts with a due time up to `last`.
 pub(crate) fn mark_restarts_notified(rows: &mut Rows, recipient: &Key, last: HostTime, now: Now) {
     JobRecords::update(rows, now, |records| {
         records.repeats.restarts = records.restarts();

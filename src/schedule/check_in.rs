@@ -1,5 +1,5 @@
-//! What a start of a scheduled job records: the decision first, and then what the advice makes of it.
-//! Most starts of a fleet show nothing new, and so write nothing.
+//! Records a start of a scheduled job: first the decision, then the evidence for the advice. Most
+//! starts in a fleet show nothing new, and so write nothing.
 
 use std::time::Duration;
 
@@ -32,13 +32,14 @@ impl CheckIn {
         let is_arriving_or_running = is_first_call || decision.begins_run(self.stage).is_some();
         let answer = state.record(self.stage, decision, holders);
 
-        // A job is expected from its first start on. The exception is a key that has no schedule
-        // but a run which still counts, as after `retire`. A new schedule would not know of
-        // its success, and would soon call the job overdue.
+        // The first start creates the job's schedule, unless the key has an earlier run that still
+        // counts, as after `retire`. A new schedule would lack that run's success, and would soon
+        // report the job as overdue.
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
         let has_had_its_run =
             is_done || matches!(answer.skip_reason, Some(SkipReason::AlreadyStarted { .. }));
-        // A start that was waiting when its job was retired brings the job back only by running it.
+        // If the job was retired while this start waited, recreate the schedule only if the start
+        // runs the job.
         if is_unknown_job && !has_had_its_run && is_arriving_or_running {
             row.clone().write(rows);
             state.job.records.follow_line_of(&answer.due);
@@ -60,7 +61,8 @@ impl CheckIn {
     }
 }
 
-/// Such a first start shows no lost run: the job did not exist at its due time.
+/// Returns whether a job's first start was turned away between due times. That is not a missed run,
+/// because the job did not exist at its due time.
 fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
     let due = &answer.due;
     let is_trial = due.trigger.is_manual() && !due.is_interval();
@@ -138,7 +140,8 @@ impl ScheduleState {
 }
 
 impl ScheduledJob {
-    /// Records that a start begins its run, and gives the start the host that it takes over from.
+    /// Records that a start begins its run. If it restarts an interrupted run, stores that run's
+    /// host in `due`.
     pub(super) fn begin_run(&mut self, due: &mut Due, token: Token) {
         let (is_manual, limits_starts) = (due.trigger.is_manual(), due.policy.limits_starts());
         if let Some(run) = self.interrupted_run_for(due, &[]) {

@@ -8,8 +8,8 @@ use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
 use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
 
-/// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
-/// later run, undoes nothing.
+/// Records the end of a scheduled run. A duplicate report, or one that arrives after a later run's,
+/// does not overwrite newer records.
 pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     let stored = ScheduleRow::read(rows);
     let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, due, now));
@@ -36,7 +36,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
 /// not for those before it.
 pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     let is_unscheduled_success = entry.succeeded() && entry.every.is_none();
-    // The missed due times have to be counted from the success that this one replaces.
+    // Count the missed due times now, before `note_end` overwrites the previous success.
     if is_unscheduled_success && let Some(mut before) = ScheduleState::of(rows, now) {
         before.exclude_interrupted_run_from_maintenance(&rules::holders(rows, now));
         let began = before.job.now - entry.held;
@@ -58,7 +58,7 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     last_success::note_end(rows, entry, now);
 }
 
-/// Releases a lease and, if the row was still its own, records the end of its job.
+/// Releases a lease and, if `grant` still held the row, records the end of the job.
 pub(crate) fn release(
     rows: &mut Rows,
     grant: &Grant,
@@ -86,7 +86,8 @@ impl ScheduledJob {
         entry.grant.token <= self.records.last_ended() && !settles_due_time
     }
 
-    /// Makes a start's due time the one for which the next end of a run counts.
+    /// Makes the start's due time the last tried one, so that the next result is recorded against
+    /// it.
     pub(super) fn open_due_time(&mut self, due: &Due) {
         // Each run after a success begins a new interval.
         if self
@@ -98,7 +99,8 @@ impl ScheduledJob {
     }
 
     fn finish_run(&mut self, entry: &Entry, due: &Due) {
-        // Only the record of its beginning shows an interruption, and `retire` may have removed that.
+        // An interruption is stored in the record of the run's beginning. Recreate that record if
+        // `retire` has removed it.
         if due.end_cause == JobEndCause::Interrupted && self.records.last_run().is_none() {
             self.begin_run(&mut due.clone(), entry.grant.token);
         }

@@ -1,4 +1,4 @@
-//! Follows the lines of a key that another line has replaced.
+//! Tracks a key's crontab lines after another line has replaced them.
 //!
 //! A job is overdue by the line that ran last, so editing or removing a line raises no alarm. But a key
 //! may also have two lines, say for weekdays and for Sundays. So a replaced line is still tracked,
@@ -16,12 +16,12 @@ use crate::records::coverage::ReplacedLine;
 use crate::records::journal::Missed;
 use crate::system::moment::{HostTime, StoreTime};
 
-/// How long a replaced line is followed, at least. That costs a write for each success.
+/// The minimum time for which a replaced line is tracked. Tracking costs one write per success.
 const FOLLOWED: Duration = DAY.saturating_mul(60);
 
 impl ScheduleState {
-    /// Returns the record after a run, and the gap that the run ends. `last_success` is the token
-    /// in the schedule's row.
+    /// Returns the updated coverage after a run, and the gap that the run ends. `last_success` is
+    /// the token in the schedule's row.
     pub(super) fn coverage_after(
         &self,
         entry: &Entry,
@@ -51,7 +51,7 @@ impl ScheduleState {
             coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
         } else if let Some(block) = coverage.maintenance()
-            // The block may only have put this run off.
+            // The block may only have delayed this run, so it must not excuse the failure.
             && block.until > self.job.now.min(due.at.taken_as_store_time())
         {
             coverage.set_maintenance(Some(block.after_failure(self.job.now)));
@@ -107,7 +107,8 @@ impl ScheduleState {
             Some(line) => self.missed_by(&line, due),
             None => self.missed_before(due),
         };
-        // Lines that share their runs also share their gaps, which are reported once.
+        // Lines that share runs also share gaps. Excuse due times in `gap`, to report them only
+        // once.
         let is_in_gap = |other: &Due| {
             gap.is_some_and(|gap| {
                 gap.last.taken_as_host_time() > other.earliest()
@@ -122,7 +123,7 @@ impl ScheduleState {
 
     /// Returns the due times that a replaced line has missed until its own success for `due`.
     fn missed_by(&self, line: &ReplacedLine, due: &Due) -> Option<Missed> {
-        // Its host may have another zone than the one that ran the line before.
+        // This host may be in a different time zone from the host that last ran the line.
         let next = Due::starting_at(due.every.clone(), line.next);
         let first = if line.next < next.at + next.spacing() / 2 {
             next.at
@@ -153,9 +154,10 @@ impl ReplacedLine {
             .is_some_and(|other| self.has_fields_of(other))
     }
 
-    /// Returns how close to a due time another line's success has to be to cover it. A job that was
-    /// moved by some hours, and back again, has missed nothing. But Monday's run does not stand in
-    /// for Sunday's, and lines that alternate share a run only if their starts would.
+    /// Returns how close to a due time another line's success must be to cover it. A job that was
+    /// moved by a few hours and back has missed nothing, but Monday's run does not cover Sunday's.
+    /// For lines that alternate, the limit is the one by which starts share a run
+    /// (`Due::earliest`).
     fn reach(&self, due: &Due) -> Duration {
         let of_starts = due.at.since(due.earliest());
         if self.alternates {
@@ -165,7 +167,8 @@ impl ReplacedLine {
         }
     }
 
-    /// A rare line is followed for longer: it may miss two due times, and return at the third.
+    /// Returns whether the line is still tracked. A rare line is tracked for longer: it may miss
+    /// two due times, and run again at the third.
     fn is_followed(&self, now: StoreTime) -> bool {
         let Some(calendar) = self.calendar() else {
             return false;

@@ -33,7 +33,7 @@ impl Declarer {
 /// What a crontab says about a job.
 pub(crate) struct DeclaredJob {
     pub every: Every,
-    /// Its calendar in each other zone that cron may use.
+    /// The job's calendar in each other zone that cron may use.
     pub in_other_zones: Vec<Calendar>,
     pub grace: Option<Duration>,
     /// The value of `--wait`.
@@ -54,7 +54,8 @@ impl DeclaredJob {
         (!texts.is_empty()).then(|| crc32fast::hash(String::from_iter(texts).as_bytes()))
     }
 
-    /// Returns the times to store and the moment from which they count, unless the job has them already.
+    /// Returns the new schedule and the moment from which it applies, or `None` if it is already
+    /// stored.
     fn times_that_replace(&self, job: &ScheduledJob) -> Option<(Every, StoreTime)> {
         match (&job.calendar, &self.every) {
             (Some(stored), Every::Calendar(own)) if stored.fields() == own.fields() => {
@@ -71,9 +72,10 @@ impl DeclaredJob {
         }
     }
 
-    /// Keeps the zone that the starts have shown, if the crontab's possible zones include it and have not
-    /// changed. Otherwise picks the zone in which the job is due last, which raises no false alarm. The
-    /// stored zone is a candidate too, because a machine in another zone may declare the hosts' crontab.
+    /// Returns the calendar in a new zone, or `None` to keep the stored zone. The stored zone stays
+    /// if the crontab's possible zones include it and have not changed. Otherwise the zone in which
+    /// the job is due last wins, to avoid a false alarm. That may be the stored zone too, because
+    /// the crontab may be declared from a machine in another zone.
     fn zone_that_replaces(
         &self,
         stored: &Calendar,
@@ -157,8 +159,8 @@ impl ScheduleState {
         self.job.records.declaring_crontab()
     }
 
-    /// Returns whether a host has declared the job, and no other is known to have declared or
-    /// started it.
+    /// Returns whether the declarer's host is the only one known to have declared or started the
+    /// job.
     pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
         let short_name = identity::short_host(&declarer.host);
         self.job.records.is_declared_only_by(&declarer.host)

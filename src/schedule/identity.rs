@@ -37,8 +37,8 @@ impl JobIdentity {
 }
 
 impl Origin {
-    /// `command` is whole, but has its passwords masked: a digest would allow guessing them.
-    /// `machine` tells apart the clones of a host.
+    /// `command` must be untruncated, with its passwords masked: a digest would allow guessing
+    /// them. `machine` distinguishes the clones of a host.
     pub(crate) fn new(host: &str, machine: &str, command: &str, schema: Option<&str>) -> Self {
         let schema = without_default(schema).unwrap_or_default();
         Self {

@@ -1,4 +1,4 @@
-//! What a long run leaves behind: the due times that it has outlasted, and its length.
+//! Records what a long run shows: the due times that passed during it, and its duration.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use crate::lock::{Entry, to_millis};
 use crate::records::coverage::{LongRun, Overrun};
 use crate::system::moment::StoreTime;
 
-/// A long run is remembered for more than a week, because work often has a weekly rhythm, and for
-/// as many periods as the history is read.
+/// A long run is remembered for over a week, because workloads often follow a weekly cycle, and for
+/// at least as many periods as a diagnosis reads runs from the history.
 pub(crate) const LONG_RUN_REMEMBERED: Duration = DAY.saturating_mul(8);
 const PERIODS_REMEMBERED: u32 = 20;
 
@@ -51,15 +51,15 @@ impl ScheduleState {
         self.coverage.long_run().filter(is_recent)
     }
 
-    /// Returns the longest recent success after this one. The record changes only for a much longer
-    /// run, or once a day for one that comes near it, so most runs write nothing.
+    /// Returns the longest recent success, including this one. The record changes only for a much
+    /// longer run, or once a day for a run at least half as long, so most runs write nothing.
     pub(super) fn long_run_after(&self, success: &Entry) -> Option<LongRun> {
         let known = self.long_run();
         let earlier = known.unwrap_or_default();
         let (took, longest) = (to_millis(success.held), to_millis(earlier.took()));
         let is_longer = took > longest.saturating_add(longest / 4);
         let confirms = took >= longest / 2 && self.job.now.since(earlier.ended) >= DAY;
-        // Any run may take a minute longer than usual.
+        // A run of up to a minute never counts as too long, so it needs no record.
         if success.held <= MINUTE || !(is_longer || confirms) {
             return known;
         }
@@ -79,7 +79,8 @@ impl ScheduleState {
         }
         let passed = due.due_times_until(due.started.max(self.job.now.taken_as_host_time()));
         let now = self.job.now.taken_as_host_time();
-        // Cron goes by the time of day, which may have been stepped. Nothing checks the clock of an interval's host.
+        // Cron follows the time of day, which may have been stepped during the run. For an interval
+        // job, use the store's clock, because the host's is unchecked.
         let began = match entry.waited.filter(|_| !due.is_interval()) {
             Some(waited) => due.started + waited,
             None => now - entry.held,
@@ -99,8 +100,9 @@ impl ScheduleState {
     }
 }
 
-/// Returns whether a run may outlast a due time. A job that is due more often than hourly usually has a
-/// lock for just that reason. Other jobs declare their length with `--timeout` or `--grace`.
+/// Returns whether a run is expected to outlast a due time. A job that is due more often than
+/// hourly usually has a lock for just that reason. Other jobs must allow for it with `--timeout` or
+/// `--grace`.
 fn expects_overrun(due: &Due, run: &Entry, length: Duration) -> bool {
     let has_timeout = run.grant.owner.time_limit().is_some_and(|it| it.is_own);
     due.spacing() < HOUR || has_timeout || due.policy.grace >= Some(length)

@@ -1,8 +1,9 @@
 //! A block with an end is planned maintenance. The due times that it covers have no run, but need
 //! nobody's attention.
 //!
-//! The job stays overdue after the block has gone, until it is due again. So the block is copied
-//! into the job's records, by `dblock block`, and for an earlier version by any start or alert.
+//! The job stays overdue after the block has ended, until the job is due again. So `dblock block`
+//! copies the block into the job's records. If an earlier version placed the block, the next start
+//! or alert copies it.
 
 use super::decision::due::{Due, MINUTE, distance};
 use super::state::ScheduleState;
@@ -31,7 +32,8 @@ impl ScheduleState {
         let record = self.job.records.record(due);
         let is_first_start = record.is_some_and(|it| it.started() == due.started)
             && self.job.records.run_for(due).is_none();
-        // Each start of an interval is its own due time, but the store expects it an interval after the last.
+        // Each start of an interval job is its own due time, so use the due time that the store
+        // expects: one interval after the last run.
         let (due_at, is_on_time) = if due.is_interval() {
             let due_at = self.job.due_at();
             let started = due.started.taken_as_store_time();
@@ -53,8 +55,8 @@ impl ScheduleState {
         }
     }
 
-    /// Keeps the first open due time excused when a change of zone moves it. The times `before` the
-    /// change decide whether maintenance covers it, because cron used those times.
+    /// Keeps the first open due time excused when a change of zone moves it. The state `before` the
+    /// change decides whether maintenance covers that due time, because cron used the old times.
     pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
         let (old, new) = (before.job.due_at(), self.job.due_at());
         if let Some(mut maintenance) = self.coverage.maintenance()
@@ -128,7 +130,8 @@ impl ScheduleState {
         Some(self.coverage.maintenance()?.until.min(self.job.now))
     }
 
-    /// Returns the due time whose hosts will still be waiting when a block ends, and then run the job.
+    /// Returns the due time that a block only delays: its starts are still waiting at `end`, and
+    /// then run the job.
     pub(crate) fn put_off_until(&self, end: StoreTime, is_running: bool) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.open_due_time_before(end)?;
@@ -147,7 +150,8 @@ impl ScheduleState {
 }
 
 impl Maintenance {
-    /// A due time whose run has failed is not excused, however soon after it the block began.
+    /// Moves the window's start past a failure, so that a block placed right after a failed run
+    /// does not excuse that run's due time.
     pub(super) fn after_failure(mut self, failed_at: StoreTime) -> Self {
         self.from = self.from.max(failed_at + MINUTE);
         self

@@ -12,10 +12,10 @@ use crate::lock::{Holder, to_millis};
 use crate::records::journal::{DueRecord, Missed};
 use crate::system::moment::StoreTime;
 
-/// The most due times of a cron expression that are counted in one gap. Each takes a search.
+/// The maximum number of cron due times counted in one gap. Each costs a calendar search.
 pub(crate) const MISSED_MAX: usize = 1000;
 
-/// How much missed due times matter, the least first.
+/// How serious missed due times are, least serious first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MissKind {
     /// A later run has succeeded within a `--grace` that allows for that, or a person has resolved them.
@@ -85,8 +85,9 @@ impl ScheduleState {
         kinds.max().unwrap_or(MissKind::Lost)
     }
 
-    /// Maintenance excuses only due times whose runs it has kept from beginning. The next run replaces
-    /// the record of an interrupted one, so the window itself has to leave that due time out.
+    /// Removes an interrupted run's due time from the maintenance window. Maintenance excuses only
+    /// runs that it kept from starting. This must be stored in the window, because the next run
+    /// overwrites the record of the interrupted one.
     pub(super) fn exclude_interrupted_run_from_maintenance(&mut self, holders: &[Holder]) {
         let (Some(maintenance), Some(run)) = (
             self.coverage.maintenance(),
@@ -96,7 +97,8 @@ impl ScheduleState {
         };
         let is_its_record = |record: &&DueRecord| record.stamp.at == run.due;
         let record = self.job.records.due_times().iter().rfind(is_its_record);
-        // A resolution or a success without `--every` leaves the run as the last one.
+        // After a resolution, or a success without `--every`, the interrupted run is still recorded
+        // as the last run.
         let is_settled = record.is_some_and(DueRecord::is_settled)
             || (self.job.records.was_ever_settled()
                 && self.job.since() > run.started.taken_as_store_time());
@@ -110,7 +112,8 @@ impl ScheduleState {
     }
 
     fn kind_of_gap(&self, first: StoreTime, last: StoreTime) -> MissKind {
-        // An earlier version that ends the gap leaves the window as it is.
+        // An earlier version that ends the gap does not remove begun runs from the maintenance
+        // window, so check for one here.
         let gap = Missed {
             last,
             ..Missed::once(first)
@@ -174,8 +177,8 @@ impl ScheduleState {
         (was_started && !due.replaces(first)).then_some(first)
     }
 
-    /// A job is declared in the zone in which it is due last. Its first success may show that it was
-    /// due before that.
+    /// Returns the first due time in the zone of `calendar`, for a job that has never succeeded. A
+    /// job is declared in the zone in which it is due last, so it may really have been due earlier.
     fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
         let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
         let due = calendar.last(self.job.due_at_current_times());
@@ -197,7 +200,8 @@ impl ScheduledJob {
 }
 
 impl Due {
-    /// Returns whether this due time is so near to one from before an edit that it takes its place.
+    /// Returns whether this due time is close enough to replace `old`, a due time from before an
+    /// edit.
     fn replaces(&self, old: StoreTime) -> bool {
         self.at.taken_as_store_time() <= old + self.spacing() / 2
     }
@@ -245,7 +249,8 @@ impl Missed {
         })
     }
 
-    /// Takes the due times to be evenly spaced, because their calendar is no longer known.
+    /// Removes the last due time. Assumes even spacing, because the old calendar is no longer
+    /// known.
     fn without_last(self) -> Option<Self> {
         let count = self.count.checked_sub(1)?;
         let period = to_millis(self.last.since(self.first)).checked_div(count)?;

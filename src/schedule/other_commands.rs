@@ -1,6 +1,7 @@
 //! Finds the due times that only another command under the job's key has settled.
 //!
-//! Any success counts for the job, because it may be a rerun by hand. Only the history has its command.
+//! Any success under the key counts for the job, because it may be a manual rerun. Only the history
+//! shows which command succeeded.
 
 use super::decision::job::ScheduledJob;
 use super::state::ScheduleState;
@@ -25,8 +26,8 @@ impl ScheduledJob {
 }
 
 impl ScheduleState {
-    /// Returns the moment up to which scheduled runs, gaps, edits and maintenance account for all due times.
-    /// Returns `None` unless a success has settled the job last.
+    /// Returns the moment up to which scheduled runs, gaps, edits and maintenance account for all
+    /// due times. Returns `None` if the job has never succeeded, or has been resolved since.
     pub(crate) fn accounted_until(&self) -> Option<StoreTime> {
         let records = &self.job.records;
         if records.last_success.is_none() || records.resolution.is_some() {

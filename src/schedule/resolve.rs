@@ -92,7 +92,8 @@ impl ScheduledJob {
         }
     }
 
-    /// An interval has no due times of its own, so they are counted from the last one that is known.
+    /// Returns the latest due time of an interval job, counting whole intervals from the last known
+    /// one.
     fn latest_time_of_interval(&self) -> StoreTime {
         let failed = self
             .records
@@ -103,7 +104,8 @@ impl ScheduledJob {
         self.now - Duration::from_millis(into_interval)
     }
 
-    /// Returns when a run for a due time would have ended, so that the next is expected as before.
+    /// Returns when a run for `due` would have ended, so that resolving does not shift the next due
+    /// time.
     fn end_of_a_success_for(&self, due: &Due) -> StoreTime {
         let took = self
             .records

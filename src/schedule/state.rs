@@ -13,9 +13,9 @@ use crate::records::{Coverage, ScheduleRow};
 /// The stored state of a scheduled job.
 #[derive(Clone, Debug, Hash)]
 pub struct ScheduleState {
-    /// What decides whether it runs, and whether it is overdue.
+    /// The records that decide whether the job runs, and whether it is overdue.
     pub(crate) job: ScheduledJob,
-    /// What explains its due times without a run.
+    /// The records that explain due times without a run.
     pub(super) coverage: Coverage,
     /// What only the advice reads.
     pub(super) evidence: Evidence,
@@ -36,7 +36,7 @@ pub(crate) struct CheckedIn {
     pub holders: Vec<Holder>,
     /// Why the start need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
-    /// Whether it should leave the key to others for now, and check in again later.
+    /// Whether the start should check in again later, instead of requesting the lock now.
     pub polls: bool,
     pub remarks: Remarks,
 }
@@ -84,7 +84,7 @@ impl ScheduleState {
         self
     }
 
-    /// Judges the run in progress again, by the `longest` recent success in the history too.
+    /// Re-evaluates the run in progress, allowing for the `longest` recent success in the history.
     pub(crate) fn allow_for_history(&mut self, longest: Option<Duration>, holders: &[Holder]) {
         self.job.longest_success = self.job.longest_success.max(longest);
         self.job.note_holders(holders);
@@ -118,8 +118,8 @@ impl ScheduleState {
         Advice::new(&self.job, &self.evidence)
     }
 
-    /// Returns whether the start that has checked in is going to poll, for which it should keep
-    /// no connection.
+    /// Returns whether the start that has checked in will poll. If so, it should close its
+    /// connection.
     pub(crate) fn polls(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.polls)
     }

@@ -284,7 +284,7 @@ impl World {
         }
     }
 
-    /// SIGKILL takes more than half of the safety margin.
+    /// SIGKILL takes 3% of the TTL, which is up to three fifths of the safety margin.
     fn kill_job(&mut self, id: usize) {
         self.stop_job(id, self.options.ttl.get() * 3 / 100, Ended::Signaled(9));
     }

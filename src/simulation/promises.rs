@@ -133,7 +133,7 @@ impl World {
             ),
             Refusal::Skipped(SkipReason::OutOfTries(count), _) => {
                 // The store cannot tell whether a host died before or after its job started.
-                // Nor can it tell that from a host that was paused until its lease had expired.
+                // A host that was paused until its lease expired also looks dead to the store.
                 let unproven = self.runs.iter().map(|other| {
                     let jobs = usize::from(other.job.is_some());
                     other.truth.announcements.saturating_sub(jobs)

@@ -13,8 +13,8 @@ use crate::store::{Finding, JOBS, Severity};
 /// How many keys in trouble `doctor` describes.
 pub(crate) const JOBS_LISTED: usize = 5;
 
-/// Returns the table of `doctor`, worst findings last, and the advice for each problem. `jobs` has
-/// the diagnoses that the findings about jobs repeat.
+/// Returns the table of `doctor`, worst findings last, and the advice for each problem. Warnings
+/// about jobs get no table row: their diagnoses are taken from `jobs` and printed below the table.
 pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Screen>) -> String {
     let columns = [
         column("RESULT", 7, 0),

@@ -32,7 +32,7 @@ impl OutageMark {
         ))
     }
 
-    /// Returns the mark that the line had at a former address of the store.
+    /// Returns this alert line's outage mark for a former address of the store.
     pub(super) fn at(recipient: &Recipient, place: Place) -> Self {
         Self(StateFile::about(
             recipient.key.as_str(),
@@ -61,7 +61,7 @@ impl OutageMark {
     }
 }
 
-/// The host and the address for which a memory was written.
+/// The host and the store address for which a `HostMemory` was saved.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Place {
     host: String,

@@ -15,11 +15,11 @@ use crate::system::clock::{self, Tick};
 /// How long a host that dies during a delivery holds up the others.
 const TTL: Duration = Duration::from_secs(12);
 
-/// The lock of a recipient's ledger. It is released when it is dropped. Nothing has to stop if it is
-/// lost: that only risks a second message.
+/// The lock on a recipient's ledger, released on drop. Losing the lock stops nothing: the only risk
+/// is a duplicate message.
 ///
-/// It is renewed only through [`Self::keep`], so a host that hangs loses it like one that dies.
-/// That also needs no thread, which a host in trouble may be unable to start.
+/// The lease is renewed only through [`Self::keep`], so it expires if the host hangs. This also
+/// avoids a renewal thread, which a host in trouble may be unable to start.
 pub(super) struct LedgerLock {
     store: Box<dyn Store>,
     lease: HeldLease,
@@ -33,7 +33,7 @@ impl LedgerLock {
         settings: &Settings,
         give_up: Tick,
     ) -> Result<Result<Self, Vec<Holder>>, Error> {
-        // Its own connection, which keeps these leases out of the history.
+        // Use a separate connection, which keeps these leases out of the history.
         let mut store = settings.open(Limits {
             history: false,
             queue: false,

@@ -1,6 +1,7 @@
 //! `dblock alert`: notifies a recipient of what has changed, once for all hosts.
 //!
-//! `alert/` decides. This command only reads, takes the ledger's lock, delivers and writes.
+//! `crate::alert` decides what to send. This command only reads the store, takes the ledger's lock,
+//! delivers the messages and records the delivery.
 
 mod files;
 mod ledger_lock;
@@ -155,7 +156,8 @@ impl Host {
     ) -> Result<Option<Exit>, Error> {
         let key = self.recipient.key.clone();
         let mut plan = self.read_and_plan(round, filter)?;
-        // Also take the lock if a dead host has left its lease behind, or that lease would stay in `status`.
+        // Also take the lock if a dead host has left its lease behind. Otherwise `status` would
+        // keep showing that lease.
         if let Plan::Changes(changes) = &mut plan
             && (round.needs_lock(changes) || !self.session.rows(&key)?.is_empty())
         {
@@ -212,7 +214,8 @@ impl Host {
         Ok(round.plan(reading, clock::host_time()))
     }
 
-    /// Takes over the line's memory from the store's former address. Returns whether there was one.
+    /// Inherits the `HostMemory` saved for the store's former address. Returns whether one was
+    /// found.
     fn follow_moved_store(&self, round: &mut Round, overview: &Overview) -> bool {
         let others = || {
             self.memory_file

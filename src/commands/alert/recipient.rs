@@ -118,7 +118,7 @@ impl Recipient {
         Ok(())
     }
 
-    /// Says that a message has not arrived, unless cron has mailed that today.
+    /// Reports a failed delivery, unless cron has already mailed that today.
     pub(super) fn report_failure(&self, why: &Error, console: Console) {
         daily_mail::warn(self.mail.as_ref(), console, why);
     }
@@ -152,7 +152,8 @@ impl Recipient {
             ("DBLOCK_SUBJECT", message.subject.clone()),
             ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
         ];
-        // If cron has mailed a failure today, the output waits until the command has succeeded.
+        // If cron has already mailed a failure today, hold back the command's output, and print it
+        // only if the command succeeds.
         let is_sent = |mail: &DailyMail| mail.is_sent(clock::host_time(), Duration::ZERO);
         let holds_back = self.mail.as_ref().is_some_and(is_sent);
         let held = holds_back

@@ -66,8 +66,8 @@ pub(super) fn unblock(
     Ok(Exit::SUCCESS)
 }
 
-/// Blocks all known keys that match. A block that lasts longer stays, because somebody has stopped
-/// that job for a reason of their own.
+/// Blocks all known keys that match. An existing block that lasts longer is kept, because somebody
+/// has stopped that job for another reason.
 fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Result<Exit, Error> {
     let args = &options.block;
     let console = session.console;

@@ -58,7 +58,8 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
     session.console.notice(&line);
 }
 
-/// Returns a round length for a block that ends after the hosts have given up, and before the next due time.
+/// Returns a round value for `--for` that drops the run for `due`: the block ends after the hosts
+/// have given up waiting, and before the next due time.
 fn length_that_drops(due: StoreTime, state: &ScheduleState) -> Duration {
     let end_of_wait = state.job.end_of_wait(due);
     let margin = end_of_wait.since(due).as_secs() / 4;

@@ -1,8 +1,8 @@
-//! The keeper: the background process of `acquire --while-pid`, as other processes deal with it.
+//! Starts and controls the keeper, the background process of `acquire --while-pid`.
 //!
-//! `acquire` forks it before it asks for the lock, so that a failed fork leaves no lock held,
-//! and hands it the grant. The keeper has its own connection to the store. It exits if `acquire`
-//! ends without a grant.
+//! `acquire` forks the keeper before requesting the lock, so that a failed fork leaves no lock
+//! held, and then hands over the grant. The keeper has its own connection to the store, and exits
+//! if `acquire` ends without a grant.
 //!
 //! A missing row does not show whether it was released or taken away, and not every store has a
 //! history. So `release` notifies the keeper directly, before it touches the row.
@@ -44,13 +44,13 @@ pub(super) struct Keeper {
     process: Arc<Watched>,
 }
 
-/// The one message to the keeper. It answers with `Result<(), String>`.
+/// The only message sent to the keeper, which answers with `Result<(), String>`.
 #[derive(Serialize, Deserialize)]
 struct Handover {
     slot: u16,
     owner: String,
     token: u64,
-    /// When the granted request was sent, since the boot.
+    /// When the granted request was sent, as time since boot.
     sent: Duration,
     waited: Duration,
 }
@@ -71,19 +71,20 @@ pub(super) fn watch(pid: i32) -> Result<Watched, ConfigError> {
     Err(ConfigError::Usage(format!("--while-pid {pid}: {why}")))
 }
 
-/// Makes the keeper of this lease exit and leave its process alone, if it is on this host.
+/// Tells this lease's keeper, if it is on this host, to exit without signalling the watched
+/// process.
 pub(super) fn dismiss(key: &Key, owner: &Owner) {
     notify(&listener_name(key, owner));
 }
 
-/// A key can be too long for the name of a socket.
+/// Returns the name of the keeper's socket. The key is hashed, because it may be too long.
 fn listener_name(key: &Key, owner: &Owner) -> String {
     format!("{owner}/{:08x}", crc32fast::hash(key.as_str().as_bytes()))
 }
 
 impl Keeper {
-    /// Starts the keeper, and makes `claimant` describe the process. Call it while there is one
-    /// thread.
+    /// Starts the keeper, and sets the pid and command of `claimant` to those of the watched
+    /// process. Call this before any thread is started.
     pub(super) fn fork(
         process: Watched,
         claim: &Claim,
@@ -126,8 +127,8 @@ impl Keeper {
         })
     }
 
-    /// Makes the end of the process interrupt the wait for the lock, as any signal does. Call it
-    /// once the signal handlers are installed.
+    /// Interrupts the wait for the lock with SIGALRM when the watched process ends. Call this after
+    /// the signal handlers are installed.
     pub(super) fn interrupt_when_process_ends(&self) -> Result<(), Error> {
         let process = Arc::clone(&self.process);
         let watcher = thread::Builder::new()
@@ -147,8 +148,8 @@ impl Keeper {
         has_ended.then(|| format!("process {pid} has ended"))
     }
 
-    /// Gives the keeper a lease that was first asked for at `started`, and waits up to `limit`
-    /// until it has taken charge.
+    /// Hands the lease to the keeper, and waits up to `limit` for confirmation. `started` is when
+    /// the lock was first requested.
     pub(super) fn hand_over(
         &self,
         granted: &Granted,
@@ -210,7 +211,8 @@ fn serve(
         };
         let release_notices = NoticeListener::new(&listener_name(&grant.key, &grant.owner))?;
         let events = claim.open_store(settings, plan.lease.line.call_limit(), Connect::AtOnce)?;
-        // The handlers now absorb the signals, and a hook must not inherit them blocked.
+        // Unblock the signals now that the handlers absorb them, or a hook would inherit them
+        // blocked.
         mask.thread_set_mask()?;
         let sent = Tick::from_boot(lease.sent);
         Ok(KeptLease::new(

@@ -97,8 +97,8 @@ impl<'a> KeptLease<'a> {
     fn keep(&mut self) -> io::Result<()> {
         loop {
             let now = clock::now();
-            // This comes after the store's answers, because a release notifies the keeper before it
-            // removes the row.
+            // Check for a release notice only after the store's answers are read. `release` sends
+            // the notice before it removes the row, so a release is never mistaken for a loss.
             if !self.lease.is_given_back() && self.release_notices.take_notice() {
                 if self.has_reported_loss
                     && let Some(call) = self.renewer.record_end(&mut self.lease, now)
@@ -129,7 +129,8 @@ impl<'a> KeptLease<'a> {
             self.lease.release(End::Finished { succeeded: false }, now);
         } else if let Some(loss) = self.lease.loss(now).cloned() {
             self.report_loss(&loss);
-            // Keep the row until the lease may be taken over. It keeps others out while the process stops.
+            // Keep the row until the lease may be taken over, to exclude others while the process
+            // stops.
             if self.lease.may_be_taken(now) {
                 self.lease.abandon();
             }

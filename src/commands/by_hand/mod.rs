@@ -85,7 +85,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     Ok(status.into())
 }
 
-/// A lease that has been granted, and that the script does not know of yet.
+/// A granted lease whose owner id has not been printed yet.
 struct NewLease {
     granted: Granted,
     ttl: Duration,

@@ -1,8 +1,8 @@
-//! Does something in a process like those that cron starts: as a line's user, in that user's home,
+//! Runs a task in a process like those that cron starts: as a line's user, in that user's home,
 //! without a terminal, and with the crontab's variables in place of the caller's.
 //!
-//! A user's settings can name a command for the password and a file for the locks, so root must
-//! not act on them in its own name.
+//! A user's settings can name a password command and a lock file, so dblock must not use those
+//! settings as root.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -56,8 +56,8 @@ impl From<ChildError> for Error {
     }
 }
 
-/// Returns the result of `task`, which gets the session that the line's dblock would have. Call it
-/// while there is one thread.
+/// Runs `task` with the session that the line's dblock would have, and returns the result. Call
+/// this before any thread is started.
 pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
     launch: &Launch<'_>,
     account: &Account,
@@ -98,7 +98,7 @@ fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
     let variables = account.variables(launch.variables());
     let home = variables.iter().rfind(|(name, _)| *name == "HOME");
     let home = home.map_or(OsString::new(), |(_, home)| home.clone());
-    // Debian's cron runs the jobs of a user without a home all the same.
+    // Debian's cron runs a job even if the user's home directory is missing.
     std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/"))?;
     account::replace_environment(&variables);
     Ok(())

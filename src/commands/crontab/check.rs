@@ -30,7 +30,8 @@ pub(super) fn check(
         Err(problem) => problems.push(problem),
     }
     let is_unattended = console.is_unattended();
-    // `--check >/dev/null` has never printed advice, not even beside a mistake, and cron would mail it.
+    // Unattended, omit the advice when there are errors: `--check >/dev/null` has never printed
+    // advice, and cron would mail it.
     if problems.is_empty() || !is_unattended {
         warnings.extend(advice.iter().map(Advice::in_one_line));
     }

@@ -50,7 +50,7 @@ pub(super) fn declare<'a>(
     Ok(())
 }
 
-/// The last of the `zones` is the host's own. Cron gets this shell's `TZ` only in a container.
+/// The last of the `zones` is the host's own. Cron inherits this shell's `TZ` only in a container.
 fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     let mut declared = DeclaredJob {
         every: job.every.clone(),
@@ -104,7 +104,8 @@ pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str)
         format!("give it --key {key}")
     };
     match key_doubt {
-        // The twin's host gets the opposite advice, so following each on its own host swaps the keys.
+        // The twin's host gets the opposite advice. If each host followed its own, the keys would
+        // only swap, hence "on every host".
         KeyDoubt::Twin(_) => {
             let retire = on_key("retire", &job.key);
             format!(

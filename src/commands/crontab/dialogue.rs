@@ -18,11 +18,11 @@ const INTERRUPTIONS: &str = "a job that is interrupted, as when its host dies, r
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {
     pub console: Console,
-    /// Whether a person answers. Otherwise each proposal is taken.
+    /// Whether a person answers. Otherwise every proposal is accepted.
     pub asks: bool,
 }
 
-/// An answer, which may be given by its first letters, and what it stands for.
+/// An answer, which the user may abbreviate, and its value.
 type Choice<T> = (&'static str, T);
 
 impl Dialogue {
@@ -266,7 +266,7 @@ impl Dialogue {
         }
     }
 
-    /// Asks the last question. Enter alone never takes the lock off a job.
+    /// Asks for the final confirmation. If a job would lose its lock, the default is "no".
     pub(super) fn wants_to_install(
         self,
         question: &str,
@@ -281,7 +281,8 @@ impl Dialogue {
         self.choose(question, choices)
     }
 
-    /// Asks until the answer is one of the choices. The first is the proposal, which Enter takes.
+    /// Asks until the answer is one of the choices. The first choice is the default, selected by
+    /// Enter.
     pub(super) fn choose<T: Copy>(
         self,
         question: &str,

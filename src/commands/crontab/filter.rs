@@ -38,7 +38,7 @@ pub(super) fn filter(
     match panic::catch_unwind(edit).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
         Ok(edited) => output::deliver(&edited)?,
         Err(error) => {
-            // The next command of the pipe would install an empty crontab.
+            // Print the input unchanged, or `| crontab -` would install an empty crontab.
             output::deliver(&bytes)?;
             io::copy(&mut source, &mut io::stdout())?;
             return Err(error.context("the crontab is unchanged"));
@@ -81,7 +81,7 @@ fn file_argument(args: &[OsString]) -> Option<&Path> {
     None
 }
 
-/// Copies standard input to standard output, unless nothing seems to come.
+/// Copies standard input to standard output, unless it is a terminal or silent for `INPUT_WAIT`.
 fn pass_standard_input() {
     let mut input = io::stdin();
     if !input.is_terminal() && clock::await_readable(&[input.as_fd()], INPUT_WAIT) == Ok(true) {

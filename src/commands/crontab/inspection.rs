@@ -50,7 +50,7 @@ pub(super) struct Inspection {
     pub key_doubts: Vec<(usize, KeyDoubt)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
-    /// The indices of the jobs for which a long TTL makes sense, as far as their stores and settings go.
+    /// The indices of the jobs whose stores and settings allow offering a long TTL.
     pub may_get_long_ttl: BTreeSet<usize>,
     /// The indices of the jobs for which `--keep-output` makes sense.
     pub may_keep_output: BTreeSet<usize>,
@@ -66,11 +66,12 @@ struct Findings {
     store: String,
     is_lock_file: bool,
     known: Vec<StoredJob>,
-    /// The hosts whose last run was one of a version before [`OLDEST`].
+    /// The hosts whose last run used a dblock older than [`OLDEST`].
     old_hosts: Vec<String>,
-    /// The keys that have no TTL in the settings, if the store is a server that allows a long one.
+    /// The keys with no TTL in the settings. Empty unless the store is a server that allows a long
+    /// TTL.
     open_to_long_ttl: BTreeSet<String>,
-    /// The keys whose settings say nothing about `keep-output`, if the store can keep any.
+    /// The keys with no `keep-output` in the settings. Empty unless the store can keep output.
     open_to_kept_output: BTreeSet<String>,
     has_preference: bool,
     /// The stored conversions, oldest first. A quorum store returns several copies of each.
@@ -197,7 +198,7 @@ fn describe(findings: &Findings, account: &Account) -> String {
     text
 }
 
-/// Returns each way in which the jobs reach a store, and the indices of those jobs.
+/// Groups the jobs by how they connect to a store. Returns each group's launch and job indices.
 fn by_launch<'a>(
     jobs: &'a [ExpectedJob<'a>],
     machine: &Machine,
@@ -227,7 +228,7 @@ fn may_have_password_command(launch: &Launch<'_>, machine: &Machine) -> bool {
     }
 }
 
-/// Tries a store as a job would, and reads what it knows. It runs in the process of [`as_cron`].
+/// Tests a store as a job would use it, and reads its jobs. Runs in the process of [`as_cron`].
 fn examine(
     session: &mut Session,
     launch: &Launch<'_>,
@@ -285,8 +286,9 @@ fn examine(
     })
 }
 
-/// Returns whether a job could save its output. The tables of an earlier version lack the column, and an
-/// account may lack the privilege. It changes nothing, because no run has this owner id.
+/// Returns whether a job could save its output. The tables of an earlier version lack the column,
+/// and an account may lack the privilege. The test write changes nothing, because no run has its
+/// owner id.
 fn takes_output(store: &mut dyn Store, key: &Key) -> bool {
     let of_no_run = Grant {
         key: key.clone(),

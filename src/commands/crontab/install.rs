@@ -27,7 +27,7 @@ use crate::system::clock;
 
 const UNCHANGED: &str = "the crontab is unchanged";
 
-/// How long a command before dblock in a pipe may take to print a crontab.
+/// How long to wait for the previous command in a pipeline to print a crontab.
 const PIPE_WAIT: Duration = Duration::from_millis(500);
 
 pub(super) fn install(
@@ -93,7 +93,7 @@ pub(super) fn guard_against_pipe(console: Console) {
     }
 }
 
-/// Returns whether dblock stands in the middle of a pipe, and is given some text.
+/// Returns whether dblock is in the middle of a pipeline, and receives input.
 fn is_used_as_filter() -> bool {
     let mut input = io::stdin().lock();
     is_pipe(&input)

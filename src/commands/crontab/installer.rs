@@ -93,7 +93,8 @@ impl Installer<'_> {
         let proposals = crontab::propose(&self.table, &options, self.machine);
         let proposals = proposals.map_err(|note| self.input.invalid(&note))?;
 
-        // Nobody should answer questions for a crontab that cannot be installed.
+        // Inspect the stores first, so that nobody answers questions for a crontab that cannot be
+        // installed.
         let proposed = self.candidate(&Answers::from_proposals(&proposals), &options, None)?;
         for store in &proposed.inspection.stores {
             self.dialogue.say(store);
@@ -304,7 +305,8 @@ impl Installer<'_> {
             inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
         })?;
         let is_wanted = match replies.adopted {
-            // Version 0.2.3 did not ask, and this host is to get the same crontab.
+            // Version 0.2.3 stored no answer. Treat that as "no", so that both hosts get the same
+            // crontab.
             Some(adopted) => adopted.keep_output == Some(true),
             None if lines.is_empty() => false,
             None => {
@@ -354,8 +356,8 @@ impl Installer<'_> {
         related.cloned().unwrap_or_default()
     }
 
-    /// Offers the lines for a preferred host and for alerts. Whoever has declined one is not asked again
-    /// for each further job.
+    /// Offers the lines for a preferred host and for alerts. A user who has declined one is not
+    /// asked again when adding more jobs.
     fn offer_additions(
         &self,
         converted: &Table<'_>,
@@ -418,7 +420,7 @@ impl Installer<'_> {
             }
             Ok(())
         })?;
-        // A key that has been replaced may have lost its last line.
+        // Inspect again: after a change of key, the old key may have no line left.
         let settled = self.candidate(&answers, options, Some(&placed))?;
         Ok((answers, settled))
     }
@@ -525,7 +527,8 @@ impl Installer<'_> {
         })
     }
 
-    /// Converts the crontab, and asks the stores about it unless the `earlier` text is the same.
+    /// Converts the crontab and inspects its stores. Reuses the `earlier` inspection if the text is
+    /// equal.
     fn candidate(
         &self,
         answers: &Answers,

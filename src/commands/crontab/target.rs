@@ -1,6 +1,6 @@
 //! The crontab that `--install` replaces: the caller's own, or a file.
 //!
-//! Cron must see the old text or the new one, wherever dblock is interrupted.
+//! Cron must see either the old crontab or the new one, even if dblock is interrupted.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File};
@@ -124,7 +124,7 @@ fn in_memory(text: &[u8]) -> io::Result<File> {
 fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
     let path = fs::canonicalize(given)?;
     let old = fs::metadata(&path)?;
-    // No cron reads a name of this form, should the file be left behind.
+    // Cron ignores names of this form, in case the temporary file is left behind.
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     name.push(format!(".dblock-{}~", uuid::Uuid::new_v4().simple()));
@@ -138,7 +138,7 @@ fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
         .and_then(|()| fs::rename(&temporary, &path))
         .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
     if given.is_symlink() {
-        // Cron watches the directory of the link, in which nothing has changed so far.
+        // Cron watches the link's directory, which the rename did not change. So touch both.
         let link = std::path::absolute(given)?;
         touch(&link, UtimensatFlags::NoFollowSymlink);
         link.parent()
@@ -176,7 +176,7 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
     )))
 }
 
-/// Saves the caller's own crontab, unless there is a copy of it. Returns the path of a new copy.
+/// Backs up the caller's crontab, unless an identical backup exists. Returns the new backup's path.
 pub(super) fn keep_copy_of_own() -> Option<PathBuf> {
     let text = Target::Own.read().ok().filter(|text| !text.is_empty())?;
     let name = config::claimant(&[], None).user;
@@ -195,7 +195,7 @@ pub(super) fn keep_copy_of_own() -> Option<PathBuf> {
     }
 }
 
-/// Saves a text in a new file. If its name is taken, it gets a number.
+/// Saves a text in a new file. Appends a number to the name if that name is taken.
 fn save_in(directory: &Path, name: &str, text: &[u8]) -> io::Result<PathBuf> {
     DirBuilder::new()
         .recursive(true)

@@ -106,7 +106,8 @@ pub(super) fn visit(
             ));
             is_usable = false;
         }
-        // For example, a backup has locked the tables. The trial will identify it.
+        // For example, a backup has locked the tables. The trial will identify the blocking
+        // session.
         Err(error) if error.is_retryable() && !host.findings.is_empty() => {
             host.findings.push(Finding::warning(
                 "examination",
@@ -141,7 +142,7 @@ fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(
         let time = match store.time() {
             Ok(Some(time)) => StoreTime::from_unix_millis(time),
             Ok(None) => break,
-            // A node that has lost its cluster answers only questions about itself.
+            // A node that is cut off from its cluster answers only queries about its own status.
             Err(StoreError::Unavailable(_) | StoreError::Transient(_)) => break,
             Err(error) => return Err(error),
         };

@@ -25,7 +25,7 @@ use crate::views;
 
 pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     let timeline = Timeline::new(args.ttl, None)?;
-    // First, because it forks.
+    // Run the test job first, because it forks, and no thread may exist yet.
     let this_host = trial_job::finding();
     let settings = session.settings()?;
     let hosts = Hosts::visit_all(settings, args.ttl, &timeline)?;

@@ -1,4 +1,4 @@
-//! Proves that this host can run a job, with a trivial one under a real guard.
+//! Checks that this host can run a job, by running a trivial one under a real guard.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::system::{clock, fork};
 
 const CHECK: &str = "guard";
 
-/// How long the job may take, on however busy a host.
+/// How long the test job may take, even on a very busy host.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// Runs the job. Call it while there is one thread.
+/// Runs the test job. Call this before any thread is started.
 pub(super) fn finding() -> Finding {
     match run() {
         Ok(()) => Finding::fine(CHECK, "a test job ran under its guard"),

@@ -90,8 +90,8 @@ struct Eviction<'a> {
     exit: Exit,
 }
 
-/// A holder that was asked to stop, and its deadline once the row was seen revoked. Whatever
-/// the row says, no holder keeps a lease for more than a TTL without a renewal.
+/// A holder that was asked to stop, and its deadline, which is set once the row shows as revoked.
+/// The deadline is at most one TTL away, because a revoked lease cannot be renewed.
 type Awaited<'a> = (&'a Holder, Option<Tick>);
 
 impl Eviction<'_> {
@@ -197,7 +197,7 @@ impl Eviction<'_> {
         let entry = match row.state {
             State::Held | State::Revoked => entry(Ending::Revoked, Some(revocation.to_string())),
             State::Expired => entry(Ending::Expired, None),
-            // It ended earlier, and is already in the history.
+            // The lease ended earlier, and is already in the history.
             State::Closing | State::Done | State::Blocked => None,
         };
         let session = &mut self.session;

@@ -24,9 +24,9 @@ const FOOTER_KEYS_MAX: usize = 5;
 const WORTH_DRAWING: u32 = 3;
 
 pub(super) struct Footer {
-    /// It may be empty.
+    /// May be empty.
     pub text: String,
-    /// Whether it describes any key.
+    /// Whether `text` describes any key.
     pub has_keys: bool,
 }
 
@@ -57,7 +57,7 @@ pub(super) fn footer(
     })
 }
 
-/// Returns a line for each named key that is unknown, and is near to one that is known.
+/// Returns a "did you mean" line for each named key that is unknown but resembles a known key.
 fn unknown_keys(session: &mut Session, query: &Query) -> String {
     let line = |key: &Key| {
         let near = listing::near_key(session, key)?;
@@ -110,8 +110,8 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     Ok(text)
 }
 
-/// Returns the diagnoses of the keys that are named, busy or scheduled. None is left out, because
-/// after an outage they are the list of jobs to run again.
+/// Returns the diagnoses of the keys that are named, busy or scheduled. The list is never
+/// truncated, because after an outage it shows which jobs to run again.
 fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     let mut filter = RowFilter::of_keys(query.keys.clone());
     filter.former_keys = FormerKeys::None;

@@ -116,7 +116,8 @@ fn table(
         Ok(output::deliver(table.page(entries, &details))?)
     })?;
     let footer = footer(&mut session, args, query, matches.count)?;
-    // A run that has lost the store cannot record its end, so the footer is all that shows it.
+    // A run that lost its connection to the store cannot record its end, so only the footer shows
+    // it.
     if matches.count == 0 && args.failed && footer.has_keys {
         return Ok(output::deliver(&footer.text)?);
     }
@@ -243,7 +244,7 @@ fn follow(
 ) -> Result<(), Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut session = session.without_retries()?;
-    // Entries that have ended since a poll, or may not have been visible to it.
+    // Selects the entries that ended since `poll`, or up to `LATE` before it.
     let since = |poll: Tick| Query {
         since: Some(clock::now() - poll + LATE),
         limit: MANY,
@@ -268,7 +269,8 @@ fn follow(
         Ok(())
     };
     let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
-        // The latest come first, and only those can be found again.
+        // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
+        // ones.
         if known.len() < recent.len() + ROOM as usize {
             known.extend(page.iter().map(id));
         }

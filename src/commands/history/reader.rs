@@ -15,10 +15,10 @@ use crate::system::moment::HostTime;
 pub(super) struct Matches {
     query: Query,
     scope: Scope,
-    /// All of them in the order of their ends, or none if they were too many.
+    /// The entries, ordered by end time. Empty if there were too many to keep.
     pub(super) entries: Vec<Entry>,
     pub(super) count: u32,
-    /// The first and the last of them.
+    /// The sort keys of the oldest and the newest entry.
     bounds: Option<(SortKey, SortKey)>,
 }
 
@@ -37,7 +37,7 @@ pub(super) enum Scope {
 }
 
 impl Scope {
-    /// Returns the query for the store, which has the commands under keys of their own.
+    /// Returns the query to send to the store, which keeps operators' commands under separate keys.
     fn stored_query(self, query: &Query) -> Query {
         let mut stored = query.clone();
         // A store compares names exactly, but a person may leave out the domain.
@@ -65,7 +65,7 @@ pub(super) fn is_of_host(who: &Claimant, query: &Query) -> bool {
     name.is_none_or(|name| is_name_of(name, &who.host))
 }
 
-/// Reads the entries of a query that yields few.
+/// Reads a query's entries without paging. Use only for small results.
 pub(super) fn read(
     store: &mut dyn Store,
     query: &Query,
@@ -88,7 +88,7 @@ fn read_page(
     let was_full = page.entries.len() >= limit;
     scope.apply(query, &mut page.entries);
     if was_full && page.entries.len() < limit {
-        // Entries that are not listed have used up a part of the limit.
+        // Filtered-out entries have used up part of the limit, so read again without one.
         stored.limit = u32::MAX;
         page = session.ask(|store| store.history_page(&stored, span))?;
         scope.apply(query, &mut page.entries);
@@ -135,7 +135,8 @@ impl Matches {
             rest = page.rest;
         }
         entries.reverse();
-        // From here on the bounds decide: `since` would move while a pager holds up the output.
+        // Later reads use `bounds` instead: `since` is relative, and would shift while a pager
+        // blocks the output.
         query.since = None;
         query.limit = u32::MAX;
         Ok(Self {

@@ -27,7 +27,7 @@ pub(in crate::commands) struct RowFilter {
 
 impl RowFilter {
     pub(in crate::commands) fn of(args: &StatusArgs) -> Self {
-        // Healthy history-only keys are listed only on a terminal, where a search has to find them.
+        // A search on a terminal must also find healthy history-only keys.
         let is_search = (args.r#match.is_some() || args.host.is_some()) && screen().is_some();
         let former_keys = if args.check || args.expired {
             // History-only keys raise no alarm, and reading them all could make a monitoring check time out.

@@ -1,9 +1,9 @@
 //! Finds the keys that appear only in the history: those of jobs without a schedule that are not
 //! running now.
 //!
-//! One store has few keys and a long history. Another has a key for each build that ever ran, and
-//! few runs a week. So the list of all keys and the recent runs are read in turns, until one of
-//! them ends.
+//! One store may have few keys and a long history. Another may have a key for every build, and few
+//! runs a week. So this module alternates between pages of all keys and pages of recent runs, until
+//! either list ends.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::store::Span;
 /// Number of keys to read at a time.
 const PAGE: u32 = 500;
 
-/// How far back a failure can matter. The rules judge its age by this host's clock, which may be behind.
+/// How far back a failure can matter. The extra hour allows for this host's clock being behind.
 const REACH: Duration = REMEMBERED.saturating_add(Duration::from_secs(3600));
 
 /// Which history-only keys a command needs.

@@ -103,7 +103,8 @@ fn contexts(
 ) -> Result<HashMap<Grant, RunContext>, Error> {
     let mut grants = Vec::new();
     for (key, runs) in recent {
-        // A stopped run can count as a success only if the job has no schedule.
+        // Successes need their contexts only if the job may be a service: a stopped run counts as a
+        // success only without a schedule.
         let facts = overview.facts(key);
         let may_be_service = facts.is_held() && facts.schedule.is_none();
         let successes = runs.successes.iter().filter(|_| may_be_service);

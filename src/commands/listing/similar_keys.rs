@@ -39,7 +39,8 @@ pub(in crate::commands) fn similar(
     Ok(best.map(|(_, key)| key.to_string()))
 }
 
-/// Returns a number from 0 to 1. People leave out the checksum of a generated key, and its prefix.
+/// Returns a similarity from 0 to 1. Allows for people leaving out a generated key's checksum and
+/// prefix, as in `report` for `web-report-5bb2`.
 fn likeness(typed: &str, key: &str) -> f64 {
     let name = crontab::without_checksum(key);
     let prefix = name.strip_suffix(typed);

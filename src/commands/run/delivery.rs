@@ -49,8 +49,8 @@ impl Delivery {
         self.has_begun = true;
     }
 
-    /// Finds out within `limit` whether the output of a successful job has arrived, if it must.
-    /// All other events stay queued, because the lease is still held.
+    /// If the output must arrive, waits up to `limit` to learn whether a successful job's output
+    /// did. Other events stay queued, because the lease is still held.
     pub(super) fn confirm(&mut self, limit: Duration) {
         if !self.must_arrive || self.has_begun {
             return;

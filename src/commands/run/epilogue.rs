@@ -128,8 +128,8 @@ impl Epilogue {
         }
     }
 
-    /// Runs the hook, if it was given. It prints to standard error: standard output is the job's.
-    /// Returns the signal that cut it short, if one did.
+    /// Runs the hook, if one was given. The hook prints to standard error, because standard output
+    /// is the job's. Returns the signal that interrupted the hook, if any.
     pub(super) fn run_hook(
         &self,
         hook: Hook,
@@ -161,7 +161,8 @@ impl Epilogue {
     }
 }
 
-/// Waits until the hook has ended. With `events`, a signal that ends dblock cuts it short.
+/// Waits until the hook has ended. With `events`, a signal that would end dblock interrupts the
+/// hook.
 fn await_hook(hook: RunningHook, events: Option<&mut Events>) -> Result<(), HookError> {
     let Some(events) = events else {
         return hook.wait(|| {});

@@ -1,7 +1,8 @@
 //! Says that a job's failure is not in the history, because the store had no space for it.
 //!
-//! Locks reuse the space of their rows, so they may work long after a disk has filled up. Without a schedule, only
-//! the history shows that a job fails, and so `status` and `alert` would go on taking it for healthy.
+//! Locks reuse the space of their rows, so they may keep working long after the disk is full. For a
+//! job without a schedule, only the history shows failures, so `status` and `alert` would keep
+//! reporting the job as healthy.
 
 use std::time::Duration;
 
@@ -35,8 +36,8 @@ impl FullHistoryWarning {
         self.0.reset();
     }
 
-    /// Returns whether to mail today. False if the state file cannot be written, or cron would mail
-    /// every run.
+    /// Returns whether to mail today. Returns false if the state file cannot be written, because
+    /// cron would otherwise mail after every run.
     fn claim_daily_mail(&self) -> bool {
         let role = self.0.role_of(clock::host_time(), Duration::ZERO);
         matches!(role, Some(MailRole::Reports))

@@ -24,7 +24,7 @@ impl RunMail {
         }
     }
 
-    /// Notes a start that has not got the lock. Returns `None` unless its mail is limited.
+    /// Returns whether a refused start reports the outage, or `None` if no mail limit applies.
     pub(super) fn role_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailRole> {
         let due = due?;
         match refusal {
@@ -36,8 +36,8 @@ impl RunMail {
         None
     }
 
-    /// Notes a start that has had the lock. Call this after the release, because a disk that hangs must
-    /// not hold up the renewals.
+    /// Like `role_of`, for a start that got the lock. Call this after the release, because a hung
+    /// disk must not delay the renewals.
     pub(super) fn role_after(&self, outcome: &Outcome, due: Option<&Due>) -> Option<MailRole> {
         let due = due?;
         self.store.reset();

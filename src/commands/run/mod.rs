@@ -112,8 +112,8 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     }
 }
 
-/// Replaces this process with the command. The dblock that holds the lease supervises it,
-/// like all of its descendants.
+/// Replaces this process with the command. The dblock that holds the lease supervises the command,
+/// as it does all of its descendants.
 fn run_under(
     spec: &RunSpec,
     console: Console,

@@ -211,8 +211,8 @@ impl<'a> Runner<'a> {
                 let until = machine.wake_at().into_iter().chain(soon).min();
                 incoming = self.setup.events.wait(until, self.setup.guard.socket())?;
             }
-            // Read the clock before the guard's reports. If dblock is stopped after this line,
-            // the machine must learn what the guard saw meanwhile before it sees the later time.
+            // Read the clock before the guard's reports. If dblock is suspended after this line,
+            // the supervisor must get the reports from that pause before it sees the later time.
             let now = clock::now();
             // The reports come first: they happened before dblock woke up.
             for report in self.setup.guard.reports() {
@@ -223,7 +223,7 @@ impl<'a> Runner<'a> {
                 _ => None,
             });
             if let Some(ended) = job_end {
-                // A signal may have come since the wait, and still before the job's end.
+                // A signal may have arrived after the wait returned, but before the job ended.
                 incoming.extend(self.setup.events.pending_signals());
                 if machine.is_undisturbed() && may_be_shutdown(ended) {
                     self.await_stop_signal(&mut incoming)?;
@@ -270,8 +270,8 @@ impl<'a> Runner<'a> {
             Report::Ready => return None,
             Report::Started(_) => Event::Started,
             Report::NotStarted(fault) => Event::NotStarted(fault),
-            // The job needs the terminal and dblock has it: a shell brings a running
-            // background job to the foreground without a signal.
+            // The job stopped because it needs the terminal, which dblock now has. This happens
+            // after `fg`, because a shell sends no signal to a background job that is running.
             Report::Stopped(Some(number))
                 if signals::lacks_terminal(number) && self.hand_terminal_over() =>
             {
@@ -316,8 +316,9 @@ impl<'a> Runner<'a> {
         handed_over
     }
 
-    /// Makes the kernel stop the job exactly when it would stop dblock. The exception is a
-    /// job in a pipeline, whose stop is the only sign that it needs the terminal.
+    /// Orphans the job's process group if dblock's is orphaned, so that the kernel stops both or
+    /// neither. The exception is a foreground pipeline, where a stop is the only sign that the job
+    /// needs the terminal.
     fn align_job(&mut self) {
         let waits = terminal::in_pipeline()
             && (self.setup.terminal.as_ref()).is_some_and(|tty| tty.is_in_foreground(getpgrp()));
@@ -398,8 +399,9 @@ impl<'a> Runner<'a> {
         self.setup.guard.start(variables, deadline)
     }
 
-    /// Stops along with the job until both are continued. If the shell that could continue
-    /// them has ended, dblock carries on, and the kernel must not stop the job again.
+    /// Suspends dblock along with the job, until both are continued. If the shell that could
+    /// continue them has exited, dblock keeps running and orphans the job, so that the kernel does
+    /// not stop the job again.
     fn stop(&mut self, stop: impl FnOnce()) -> Option<Event> {
         self.take_terminal_back();
         if terminal::is_orphaned() {
@@ -414,7 +416,8 @@ impl<'a> Runner<'a> {
     fn entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
         let result = RunResult::of(self.spec, outcome, machine);
         if result.succeeded {
-            // The release has to arrive within the lease, too.
+            // Keep this wait short, because the release must still reach the store before the lease
+            // expires.
             let limit = self.spec.plan.lease.line.call_limit() / 4;
             self.delivery.confirm(limit);
         }

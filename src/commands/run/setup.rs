@@ -41,7 +41,8 @@ impl Setup {
         helpers: Helpers,
         outers: Vec<Outer>,
     ) -> Result<Self, Error> {
-        // A nested run keeps the enclosing job's lease waiting, so it takes no turns.
+        // A nested run does not wait for a turn, because the enclosing job would hold its lease
+        // meanwhile.
         let takes_turns = spec.is_scheduled() && outers.is_empty();
         let mut turns =
             takes_turns.then(|| Turns::at(&*settings.endpoint, settings.password_command.clone()));
@@ -71,7 +72,8 @@ impl Setup {
             capture: helpers.capture,
             terminal: Terminal::open(),
         };
-        // With a terminal, this depends on the foreground when the job starts: `Runner::align_job`.
+        // With a terminal, `Runner::align_job` decides this later, from the foreground group at job
+        // start.
         if setup.terminal.is_none() && terminal::is_orphaned() {
             setup.guard.orphan_job();
         }

@@ -1,5 +1,5 @@
-//! `dblock run` without its processes and event loops, for the fleet simulation. Each method makes the
-//! same decisions as the place that it names.
+//! `dblock run` without its processes and event loops, for the fleet simulation. Each method
+//! mirrors the production code that its comment names.
 
 use std::time::Duration;
 

@@ -145,8 +145,9 @@ impl RunSpec {
         })
     }
 
-    /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run. That is
-    /// all that earlier versions suggest, and the history does not have the job's input.
+    /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run.
+    /// Earlier versions suggest only that form for a rerun, and the history does not store the
+    /// job's input.
     fn is_repeatable(&self) -> bool {
         let has_plain_lock = self.claim.condition.is_none() && !self.claim.terms.is_shared();
         has_plain_lock

@@ -57,8 +57,8 @@ fn judge(
     Ok(result)
 }
 
-/// Returns the key that this check runs under, unless the user has named keys. A check that runs as
-/// a scheduled job fails with each alarm, and would then keep reporting itself.
+/// Returns the key that this check runs under, unless the user has named keys. That key is ignored:
+/// a scheduled check fails on every alarm, and would then keep reporting its own failure.
 fn own_key(filter: &RowFilter) -> Option<Key> {
     if !filter.keys.is_empty() {
         return None;

@@ -38,7 +38,7 @@ pub(crate) struct Proposal {
     pub has_named_key: bool,
     /// Whether an earlier conversion has dealt with the job, so that there is nothing to report.
     pub is_routine: bool,
-    /// Identifies the job in the stored answers. It is short enough for a hundred checksums to fit.
+    /// Identifies the job in the stored answers. Short enough that a hundred fit in one row.
     pub checksum: u32,
     /// Whether a person has been asked.
     pub is_answered: bool,
@@ -203,9 +203,9 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
     let doubts = doubts(job, wrapper.host);
     let mut proposal = Proposal {
         is_new: true,
-        // The program that writes a line has the last word, so there is nothing to ask.
+        // If a program such as Ansible manages the line, that program decides, so do not ask.
         is_open: job.marker.is_none(),
-        // A comment within a block would not outlast the next deployment.
+        // The next deployment would remove a `# dblock: skip` comment inside a managed block.
         can_be_marked: job.marker.is_none_or(Marker::is_of_one_job),
         line_instead: remedies::line_instead(&doubts, wrapper),
         ..settled(job, Placement::OneHost, NO_DOUBT)
@@ -213,7 +213,8 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
     if let Some(&gravest) = doubts.first() {
         proposal.placement = remedies::placement(gravest);
         proposal.reasons = reasons(gravest, &doubts);
-        // A comment would silence --check, which has to go on warning of such a script.
+        // Record no answer for a script that looks for a copy of itself: the `# dblock:` comment
+        // would silence the warning from --check.
         let is_only_a_warning = matches!(gravest, Doubt::LooksForItself(_));
         if !is_only_a_warning {
             // Some hosts may get the suggested line and others the answer "one host", so both need

@@ -34,8 +34,8 @@ pub(super) fn advice_on_calls(
     let mut advice = Vec::new();
     for call in calls_of_dblock(job, named) {
         let arguments = expanded_arguments(job, &call);
-        // Earlier releases accept any other usage error that a variable causes or hides, so it gets
-        // advice and does not fail the check.
+        // A variable may cause or hide a usage error that `mistake_in_call` does not report.
+        // Earlier releases accept such a line, so the check gives advice and does not fail.
         if has_substitution(&call)
             && !has_process_substitution(job)
             && let Some(why) = likely_refusal(&call.words[1..], &arguments)

@@ -18,8 +18,8 @@ pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec
         let start = table.jobs.partition_point(|job| job.line < line);
         let end = table.jobs.partition_point(|job| job.line < next_line);
         let below = &table.jobs[start..end];
-        // Any job below may be a script that calls dblock. But if all visible calls are above the
-        // variable, it was meant for them.
+        // Any job below the variable may be a script that calls dblock. But if all visible calls of
+        // dblock are above the variable, the user meant the variable for those calls.
         let has_run_above = first_run.is_some_and(|job| job.line < line);
         let is_misplaced = below.is_empty() || (has_run_above && !below.iter().any(runs_job));
         if is_misplaced && !list.is_empty() {
@@ -48,7 +48,8 @@ pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec
     notes
 }
 
-/// Returns what to say about the first name in a list of preferred hosts that no host can have.
+/// Returns a warning about the first name in `list` that cannot match any host, such as an IP
+/// address.
 fn unmatched_host(setting: &str, list: &str, host: &dyn CronHost) -> Option<String> {
     let is_address = |name: &str| {
         name.parse::<IpAddr>().is_ok() || (name == "localhost" && !is_name_of(name, host.name()))

@@ -27,7 +27,7 @@ pub(in crate::crontab) enum Doubt {
     TestOfResult,
     /// It starts the tasks that are due in this very minute, and never catches up.
     Dispatcher,
-    /// A program writes its line.
+    /// Another program manages the job's crontab line, and would undo a conversion.
     WrittenBy(Marker),
     /// Its path changes with each deployment.
     DatedRelease,
@@ -145,7 +145,8 @@ fn is_harmless_date_test(test: &ShellStep, has_usual_form: bool) -> bool {
     asks_date && cannot_fail_the_job
 }
 
-/// Returns whether a test only has its status hidden, as in `job | grep x || true`.
+/// Returns whether a test is followed only by `true`, which hides the test's exit status, as in
+/// `job | grep x || true`.
 fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
     // The entry that dblock suggests for `JOB; grep … || true` ends in `exit $s`.
     let steps = match steps {

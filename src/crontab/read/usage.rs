@@ -25,14 +25,16 @@ pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Opt
     let line = UnexpandedLine::parse(command_line(arguments))?;
     let error = line.stray_word()?.mistake()?;
     let (options, job) = arguments.split_at(arguments.len() - line.job().len());
-    // Unless `--` shows where the job begins, a substitution may have begun it, and the switch is the job's.
+    // Without `--`, a substitution may expand to the job's program, as in `$JOB --quiet true x`.
+    // The switch then belongs to the job and not to dblock.
     let may_be_within_job = has_substitution_in_options(options) && !line.job().contains(&"--");
     let may_be_whole_job = job[1..].iter().all(ShellToken::may_expand_to_nothing);
     (!may_be_within_job && !may_be_whole_job).then(|| in_one_line(&error))
 }
 
-/// Returns the usage error that dblock probably gives for arguments that are `expanded` as far as possible.
-/// It quotes only what is `written`, because a variable may hold a secret.
+/// Returns the usage error that dblock probably gives for `expanded`, the arguments with known
+/// variables replaced. The message quotes only from `written`, the original arguments, because a
+/// variable may hold a secret.
 pub(in crate::crontab) fn likely_refusal(
     written: &[ShellToken],
     expanded: &[ShellToken],
@@ -51,7 +53,7 @@ pub(in crate::crontab) fn likely_refusal(
     })
 }
 
-/// Returns the usage error that dblock gives if each substitution stands for one good word.
+/// Returns the usage error that dblock gives if each substitution expands to one valid word.
 fn likely_error(arguments: &[ShellToken]) -> Option<clap::Error> {
     if !has_substitution_in_options(arguments) {
         return first_error(arguments);
@@ -68,8 +70,8 @@ fn likely_error(arguments: &[ShellToken]) -> Option<clap::Error> {
         .or_else(|| line.stray_word()?.mistake())
 }
 
-/// Returns the advice about arguments that are probably not meant as they are written. dblock gives
-/// it in a terminal, which an entry of a crontab never has.
+/// Returns advice about arguments that are probably mistakes. dblock itself prints such advice only
+/// in a terminal, so a cron job never shows it.
 pub(in crate::crontab) fn likely_mistakes(
     arguments: &[ShellToken],
     is_missing_program: impl Fn(&str) -> bool,

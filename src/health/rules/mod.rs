@@ -366,7 +366,7 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(rerun.diagnosis(facts, DiagnosisKind::Late, &headline))
 }
 
-/// A job runs again, and nobody has been notified of the due times that it has missed lately.
+/// A job has recovered, but its recently missed due times have not been notified yet.
 fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     let missed = schedule.missed()?;
@@ -376,7 +376,7 @@ fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     is_recent(missed.last, schedule).then(|| describe_misses(missed, facts))
 }
 
-/// Returns whether what happened at a due time is still worth mentioning.
+/// Returns whether a due time is recent enough to report.
 pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
     schedule.job.now.since(due) <= REMEMBERED.max(schedule.job.interval() * 2)
 }

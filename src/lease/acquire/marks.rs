@@ -9,8 +9,9 @@ use crate::schedule::Stage;
 use crate::system::clock::Tick;
 
 impl Acquisition {
-    /// Makes another attempt, unless a mark has made the run needless in the meantime. The check
-    /// after the grant would come too late for a success in the slot, which the grant replaces.
+    /// Makes another attempt, unless a mark has made the run needless in the meantime. Checking
+    /// only after the grant would be too late: the grant overwrites the slot's row, which may
+    /// record a success.
     pub(super) fn acquire_unless_marked(&mut self, slot: Option<u16>, now: Tick) -> Step {
         match self.wanted.condition {
             Some(_) => self.confirm(Pending::Attempt(slot), now),

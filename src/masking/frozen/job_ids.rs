@@ -32,7 +32,7 @@ fn quote(word: &str) -> String {
     }
 }
 
-/// Returns the words of that line, before they are quoted.
+/// Returns the masked words that `line_for_job_id` quotes and joins.
 pub(crate) fn mask_for_job_id(words: &[String]) -> Vec<String> {
     let mut masker = Masker::new(0);
     words.iter().map(|word| masker.mask(word)).collect()
@@ -147,7 +147,7 @@ fn is_separator(letter: char) -> bool {
     letter.is_whitespace() || ";|&()<>`".contains(letter)
 }
 
-/// Returns the length of the first word of a script. A quote that is never closed is a letter.
+/// Returns the length of a script's first word. An unclosed quote counts as an ordinary character.
 fn word_length(script: &str) -> usize {
     let mut end = 0;
     while let Some(next) = script[end..].chars().next().filter(|&c| !is_separator(c)) {

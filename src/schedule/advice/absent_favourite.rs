@@ -1,13 +1,13 @@
-//! Notices that the preferred host does not run the job. It may be down, or its name may have a typo.
+//! Notices that the preferred host does not run the job. The host may be down, or misspelled.
 
 use super::evidence::{Advice, Observer};
 use crate::records::origins::AbsentFavourite;
 use crate::schedule::decision::due::Due;
 
 impl Observer<'_> {
-    /// Looks at a start by the scheduler whose run begins.
+    /// Records whether the preferred host is absent. Called when a scheduled start begins its run.
     pub(super) fn note_preference(&mut self, due: &Due) {
-        // A takeover shows nothing about who was first.
+        // A takeover does not show which host got the lock first.
         if self.job.records.run_for(due).is_some() {
             return;
         }

@@ -19,15 +19,16 @@ const AT_ONCE: Duration = Duration::from_secs(5);
 /// Two different commands that one machine has started in the same minute.
 struct TwoCommands {
     digests: [u32; 2],
-    /// Whether the commands may differ only in a time of day, such as `02:00:01`. If the starts are some
-    /// seconds apart, any long number may be such a time.
+    /// Whether the commands may differ only in a time of day, such as `02:00:01`. Always true if
+    /// the starts are more than `AT_ONCE` apart, because any long number in the commands may then
+    /// be a timestamp.
     may_differ_in_time: bool,
-    /// The one that did not run.
+    /// The job that did not run.
     other_job: JobIdentity,
 }
 
 impl TwoCommands {
-    /// Compares a start with an earlier one of its machine.
+    /// Compares a start with an earlier start on the same machine.
     fn of(due: &Due, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
         let own = due.identity.origin?;
         if own.command == earlier.command || !are_together(earlier.at, due.started) {
@@ -41,8 +42,8 @@ impl TwoCommands {
         })
     }
 
-    /// Returns whether these may be one job that is started twice, and has the time of day
-    /// in its command. Such commands have one id, and never come again.
+    /// Returns whether the two commands may be one job, started twice, with the time of day in its
+    /// command. Such commands have the same id, and never recur.
     fn may_be_one_job(&self, ran: &JobIdentity, last: &DoubleStart) -> bool {
         let comes_again = |digest| last.commands.contains(digest);
         self.other_job.id == ran.id
@@ -52,7 +53,8 @@ impl TwoCommands {
 }
 
 impl Observer<'_> {
-    /// Records what a start shows. Returns the job that did not run, if that proves two jobs.
+    /// Records the evidence from a start. If two jobs are now proven, returns the one that did not
+    /// run.
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
         let Pair { due, run, .. } = pair;
         let two = match pair.runner {
@@ -80,7 +82,8 @@ impl Observer<'_> {
         (double_start.repeated || cannot_wait).then_some(two.other_job)
     }
 
-    /// Compares a start with the first of its machine, which is not the machine of the run.
+    /// Compares a start with the first start on its machine. Used when the run is on another
+    /// machine.
     fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
         let Pair { due, run, .. } = pair;
         // A run of an earlier version may have the same job id although its command differs.
@@ -107,8 +110,8 @@ mod tests {
     use crate::schedule::Mismatch;
     use crate::schedule::fixtures::{TestKey, start};
 
-    /// Plays an hour for each list of starts, of which the first runs the job. Returns for each
-    /// hour whether the key then shows two jobs.
+    /// Simulates one hour per list of starts. The first start in each list runs the job. Returns,
+    /// for each hour, whether the key then shows two jobs.
     fn play(hours: &[&[(&str, &str)]]) -> Vec<bool> {
         let mut key = TestKey::default();
         let play_hour = |(hour, starts): (u32, &&[(&str, &str)])| {

@@ -15,12 +15,12 @@ use crate::schedule::identity::short_host;
 use crate::system::moment::HostTime;
 
 impl Observer<'_> {
-    /// Looks at a start that another run serves. It is recorded as dropped if it is within the
-    /// grace neither of its due time nor of the start of that run.
+    /// Checks the time of a start that another run serves. The start is recorded as dropped if it
+    /// is more than the grace after both its due time and the start of that run.
     ///
     /// Returns the mismatch if this start is the one to report it.
     pub(super) fn check_start_time(&mut self, due: &Due, holders: &[Holder]) -> Option<Mismatch> {
-        // Of two hosts that read `CRON_TZ` differently, each is right.
+        // One host's cron may obey `CRON_TZ` while another's ignores it. Both are then on time.
         let is_other_host = self.pair(due).is_none_or(|pair| !pair.has_one_host());
         let has_other_zone = due.names_zone && is_other_host && due.is_punctual_somewhere();
         // The time at which a person has run an interval job says nothing about its scheduler.
@@ -45,7 +45,7 @@ impl Observer<'_> {
         let last = record.dropped().last().copied();
         // A repeated call finds its own start recorded, and gets the same answer again.
         if last != Some(due.started) {
-            // The first host of the fleet stands for all that start with it.
+            // Of the hosts that start at the same tick, record only the first.
             if last.is_some_and(|last| is_same_tick(due, last)) {
                 return None;
             }

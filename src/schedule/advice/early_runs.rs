@@ -65,7 +65,8 @@ impl Advice<'_> {
 }
 
 impl DueRecord {
-    /// A stamp reaches halfway to the next due time.
+    /// Returns whether the record was made under `interval`. A stamp ends halfway to the next due
+    /// time.
     fn has_interval(&self, interval: Duration) -> bool {
         self.stamp.until == self.stamp.at + interval / 2
     }

@@ -1,4 +1,4 @@
-//! The records of the advice, and the two ways to use them.
+//! The evidence for the advice. `Observer` adds to it, and `Advice` draws conclusions from it.
 
 use crate::lock::Now;
 use crate::lock::rules::Rows;

@@ -1,15 +1,16 @@
-//! Decides which starts say that their due time has no try left.
+//! Decides which starts report that their due time has no tries left.
 
 use super::evidence::Observer;
 use super::recent::are_together;
 use crate::schedule::decision::due::{Due, HOUR};
 
 impl Observer<'_> {
-    /// Returns whether a start that finds no try left has to say so, and records that it does.
+    /// Returns whether a start that finds no tries left must report that, and records the report.
     ///
-    /// The hosts that started together with the failed run add nothing to its own report. A later
-    /// start may be a person's "run now". It may also be a line that asks each minute, so only the
-    /// first within the grace reports, and after the grace one in each half hour.
+    /// Starts at the same tick as the failed run stay silent, because that run reports its own
+    /// failure. A later start may be a person's "run now", or a line that starts every minute. So
+    /// only the first start within the grace reports, and after the grace one start every half
+    /// hour.
     pub(super) fn reports_last_try(&mut self, due: &Due) -> bool {
         let Some(record) = self.job.records.record(due) else {
             return false;

@@ -1,5 +1,5 @@
-//! Guesses about what is wrong with a job's crontab lines or hosts. They only choose what a start or
-//! `dblock status` says: nothing here decides whether the job runs.
+//! Heuristics for what is wrong with a job's crontab lines or hosts. They only affect what a start
+//! or `dblock status` prints, never whether the job runs.
 //!
 //! At each check-in, an [`Observer`] collects evidence, and returns the [`Remarks`] of that start.
 //! Whoever reads the job's state later gets the conclusions from [`Advice`]. These come in two grades:

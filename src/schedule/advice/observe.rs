@@ -1,4 +1,4 @@
-//! What the advice makes of a start, once it has been decided.
+//! Collects evidence and remarks from a start, after the decision whether it runs the job.
 
 use super::evidence::Observer;
 use super::remarks::{Mismatch, Remarks, Warning};
@@ -32,7 +32,7 @@ impl Observer<'_> {
                 remarks.reports_last_try = is_out_of_tries && self.reports_last_try(due);
             }
             if let Some(skip_reason) = decision.skip_reason.as_ref().filter(|it| it.is_served()) {
-                // A start that stands by may yet take over, and would then print nothing.
+                // A start that stands by may still take over the job, and then prints no warning.
                 let ends_here = skip_reason.is_final() || stage == Stage::Refused;
                 let warning = self.observe_served(stage, decision, holders, ends_here);
                 remarks.warning = warning.or(remarks.warning);
@@ -47,7 +47,7 @@ impl Observer<'_> {
         remarks
     }
 
-    /// If another run serves a start, that may hide a job which should have run.
+    /// Checks a start that another run serves: skipping it may hide a job that should have run.
     fn observe_served(
         &mut self,
         stage: Stage,
@@ -64,7 +64,7 @@ impl Observer<'_> {
         };
         let two_jobs = self.check_for_two_jobs(due);
         let suspicion = self.check_for_variants(due, ends_here);
-        // Only one is reported, and two jobs are the gravest.
+        // Only one warning is reported, the most serious first.
         two_jobs
             .map(Warning::Mismatch)
             .or(suspicion.map(|suspicion| Warning::Suspicion(Box::new(suspicion))))
@@ -72,12 +72,13 @@ impl Observer<'_> {
     }
 
     fn observe_run(&mut self, due: &Due, token: Token) {
-        // A second job that takes over would hide the failure of the first.
+        // Check for two jobs: if a different job takes over, its success would hide the first job's
+        // failure.
         if !due.trigger.is_manual() {
             self.check_for_two_jobs_at_takeover(due);
             self.note_preference(due);
         }
-        // A start that was recorded as running nothing may have taken over since.
+        // This start may have been recorded as dropped before it took over. Remove that record.
         if !self.job.records.has_begun(due, token)
             && let Some(index) = self.job.records.position(due)
         {

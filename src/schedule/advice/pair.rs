@@ -7,8 +7,8 @@ use crate::schedule::decision::due::{Due, HOUR};
 
 /// A start and the run for its due time.
 ///
-/// Earlier versions record no origin of their runs. Then only the shortened names in the journal
-/// can be compared, as these versions do.
+/// Earlier versions record no origin for their runs. In that case only the shortened names in the
+/// journal are compared, as those versions do.
 pub(super) struct Pair<'a> {
     pub due: &'a Due,
     pub run: Run,
@@ -66,8 +66,9 @@ impl Observer<'_> {
         Some(Pair { due, run, runner })
     }
 
-    /// Records the start of a pair, because a second line may be on a machine that is never the first to get
-    /// the key. Returns that machine's first recorded start for the due time.
+    /// Records the pair's start under its machine, because a second crontab line may be on a
+    /// machine that never wins the lock. Returns that machine's first recorded start for the due
+    /// time.
     pub(super) fn watch(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
         let Pair { due, run, .. } = pair;
         let difference = match differs {
@@ -79,8 +80,8 @@ impl Observer<'_> {
         origins.watch(run.due, due.identity.origin?, due.started, difference)
     }
 
-    /// Notices that a host which has just run the job under one line starts it under another.
-    /// Somebody wants both runs, so the second is no sign that hosts disagree about the time.
+    /// Marks a start as intended if its host has just run the job from another crontab line. The
+    /// user wants both runs, so the second does not mean that hosts disagree about the time.
     pub(super) fn note_second_line(&mut self, due: &Due) {
         let (Some(origin), Some(earlier)) =
             (due.identity.origin, self.job.records.record_before(due))

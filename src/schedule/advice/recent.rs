@@ -13,15 +13,15 @@ pub(super) const SAME_TICK: Duration = Duration::from_secs(30);
 /// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
 pub(super) const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
 
-/// Returns whether two starts belong to the same minute of a crontab. The starts of a line that
-/// asks each minute may be a little less than a minute apart, so the distance cannot decide.
+/// Returns whether two starts belong to the same cron minute. The distance alone cannot decide: a
+/// line that runs every minute may start a little less than 60 seconds apart.
 pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
     let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
     minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
 impl JobRecords {
-    /// Returns the record before that of a start's due time.
+    /// Returns the record of the due time before this start's.
     pub(super) fn record_before(&self, due: &Due) -> Option<&DueRecord> {
         self.due_times()[..self.position(due)?].last()
     }
@@ -33,7 +33,8 @@ impl JobRecords {
         recorded == Some(due_time) || due.previous == due_time
     }
 
-    /// Returns whether a due time is among the last three, so that one without a start is forgiven.
+    /// Returns whether a due time is among the last three. Three allows for one due time with no
+    /// start.
     pub(super) fn is_recent(&self, due_time: HostTime) -> bool {
         let mut last_three = self.due_times().iter().rev().take(3);
         last_three.any(|record| record.stamp.at == due_time)

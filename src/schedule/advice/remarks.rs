@@ -1,4 +1,4 @@
-//! What the advice has to say.
+//! The warnings and reports that the advice produces.
 
 use std::time::Duration;
 
@@ -6,16 +6,16 @@ use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;
 use crate::system::moment::HostTime;
 
-/// What a start has to say if it runs nothing.
+/// What a start prints if it does not run the job.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Remarks {
-    /// Why it is not silent although another start has served its due time.
+    /// A warning to print even though another start has served the due time.
     pub warning: Option<Warning>,
-    /// Whether it has to report that no try is left.
+    /// Whether this start has to report that no tries are left.
     pub reports_last_try: bool,
     /// Whether another start has reported the block or the hung run that turns this one away.
     pub is_obstacle_reported: bool,
-    /// A host of the key that would refuse `--grace`.
+    /// A host that runs this key with a dblock too old for `--grace`.
     pub old_host: Option<String>,
 }
 
@@ -34,7 +34,7 @@ impl Remarks {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Warning {
     Mismatch(Mismatch),
-    /// Commands that may as well be one job. This is printed once, and is no diagnosis.
+    /// Commands that may be one job or two. This is printed once, and is not a diagnosis.
     Suspicion(Box<Suspicion>),
 }
 
@@ -45,12 +45,12 @@ pub(crate) enum Mismatch {
     Starts {
         /// The last starts.
         starts: Vec<HostTime>,
-        /// The longest time from a due time to one of them. `None` for an interval, whose starts cannot be late:
-        /// a longer grace would only hide its extra runs.
+        /// The longest delay of these starts after their due times. `None` for an interval job,
+        /// whose starts cannot be late: a longer grace would only hide its extra runs.
         delay: Option<Duration>,
-        /// Whether a longer grace is a likely remedy: they were late, and each ran the job.
+        /// Whether a longer grace is likely to help: the starts were late, and each ran the job.
         are_late: bool,
-        /// The offset from UTC, in seconds, at which all of them would be on time.
+        /// The UTC offset, in seconds, at which all of the starts would be on time.
         offset: Option<i32>,
     },
     /// An interval job keeps running much sooner than its interval says.
@@ -66,7 +66,7 @@ pub(crate) enum Mismatch {
     Hosts {
         /// The last hosts and their due times.
         runs: Vec<(String, HostTime)>,
-        /// Whether they have the same fields, and so differ in their zones.
+        /// Whether the hosts have the same cron fields, so that only their time zones differ.
         have_same_fields: bool,
     },
 }

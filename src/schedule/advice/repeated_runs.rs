@@ -7,8 +7,8 @@ use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::{HOUR, default_grace};
 
 impl Advice<'_> {
-    /// One run that comes too soon after another is an edit or a move to another zone. Two are a
-    /// disagreement, as long as one of them is among the last two runs.
+    /// Returns a mismatch if at least two runs came too soon after the previous run, including one
+    /// of the last two runs. A single such run may be due to an edit or a change of time zone.
     pub(super) fn repeated_runs(&self) -> Option<Mismatch> {
         // An interval has no due times to disagree about.
         self.job.calendar.as_ref()?;
@@ -26,7 +26,8 @@ impl Advice<'_> {
         })
     }
 
-    /// Returns the due times with a success, apart from those that a person or a wrong clock began.
+    /// Returns the due times with a success, except those first started on purpose (`is_intended`)
+    /// or by a host with a wrong clock.
     fn scheduled_successes(&self) -> Vec<&DueRecord> {
         let store_is_right = self.is_store_clock_confirmed();
         let counts = |record: &&DueRecord| {
@@ -43,7 +44,7 @@ fn comes_too_soon(first: Stamp, second: Stamp) -> bool {
     // A stamp reaches halfway to the nearer neighbour of its due time.
     let spacing = first.until.since(first.at) * 2;
     if first.line == second.line {
-        // A change of the clocks takes an hour from a day.
+        // Daylight saving time can shorten a day by an hour.
         let allowance = (spacing / 4).min(HOUR);
         apart + allowance < spacing
     } else {

@@ -37,8 +37,8 @@ impl<'a> Advice<'a> {
             .unwrap_or_else(|| self.describe_starts(self.job.calendar.as_ref()))
     }
 
-    /// Dropped starts are a mismatch as soon as they recur. Late or rare starts that ran the job
-    /// only explain why it is overdue.
+    /// Returns whether the start times are a mismatch. Dropped starts count as soon as they recur.
+    /// Late or rare starts count only if the job is overdue.
     fn are_starts_wrong(&self) -> bool {
         let last_two = self.latest_records(2);
         let are_dropped = count_dropped(&last_two) >= 2;
@@ -55,7 +55,7 @@ impl<'a> Advice<'a> {
         !have_stopped && (are_dropped || are_late || self.are_starts_rare())
     }
 
-    /// Returns the records of the last due times under the latest line, the oldest first.
+    /// Returns the last `count` records of due times under the latest crontab line, oldest first.
     fn latest_records(&self, count: usize) -> Vec<&DueRecord> {
         let Some(last) = self.job.records.due_times().last() else {
             return Vec::new();
@@ -86,7 +86,7 @@ impl<'a> Advice<'a> {
         last.is_some_and(|record| self.is_late(record))
     }
 
-    /// Returns whether each of the last two starts came after a due time without one.
+    /// Returns whether each of the last two starts followed a due time that had no start.
     fn are_starts_rare(&self) -> bool {
         let [first, second, third] = self.latest_records(3)[..] else {
             return false;
@@ -95,10 +95,11 @@ impl<'a> Advice<'a> {
             self.job
                 .is_past_grace(self.job.next_due(earlier.stamp.at), later.stamp.at)
         };
-        // Around a change of the zone, some starts have other due times than the stored ones, and skip none.
+        // After a change of time zone, recorded due times may not match the stored calendar. That
+        // is not a skipped due time.
         let has_stored_time =
             |it: &DueRecord| self.job.every().due_time_of(it.stamp.at) == it.stamp.at;
-        // What people have run or resolved says nothing about the scheduler.
+        // Manual runs and resolutions say nothing about the scheduler.
         let are_by_people = second.is_intended() && third.is_intended();
         [first, second, third].into_iter().all(has_stored_time)
             && !are_by_people
@@ -135,8 +136,8 @@ impl<'a> Advice<'a> {
 }
 
 impl DueRecord {
-    /// Returns the last recorded start, by the store's clock. One that was a little early counts
-    /// from its due time.
+    /// Returns the time of the last recorded start, by the store's clock. A slightly early start
+    /// counts as being at its due time.
     fn last_start(&self) -> StoreTime {
         let first = self.started().max(self.stamp.at);
         let last = self.dropped().last().map_or(first, |at| first.max(*at));
@@ -174,8 +175,8 @@ fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32>
     })
 }
 
-/// Returns whether a start came within a minute of a due time. It may be early, because its clock
-/// may be a little behind the scheduler's.
+/// Returns whether a start came within a minute of a due time. The start may be early, because the
+/// host's clock may be a little behind the scheduler's.
 fn is_punctual(started: HostTime, calendar: &Calendar) -> bool {
     calendar.next(started - MINUTE) <= started + MINUTE
 }

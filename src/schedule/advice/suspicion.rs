@@ -1,7 +1,7 @@
 //! Notices that hosts keep starting one program with different commands.
 //!
-//! That may be one job with an argument for each host, or two jobs of which one never runs. dblock
-//! cannot know, so it says so once and raises no alarm.
+//! That may be one job with a per-host argument, or two jobs of which one never runs. dblock cannot
+//! tell which, so it warns once and raises no alarm.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use crate::system::moment::HostTime;
 /// command's host may have been off at first.
 const SETTLING: Duration = DAY.saturating_mul(7);
 
-/// A shorter pause may be a host that is off during a deployment.
+/// How long commands must stop differing before a suspicion can be dropped. A shorter pause may
+/// only mean that a host was off during a deployment.
 const PAUSE: Duration = DAY.saturating_mul(2);
 
 /// A command is noticed only if it differs from the run's, which depends on who gets the lock. So a
@@ -54,10 +55,11 @@ impl<'a> Advice<'a> {
 }
 
 impl Observer<'_> {
-    /// Follows the `jobs` of a run and of a start that it serves. `texts` are their digests.
+    /// Tracks the differing commands of a run and of a start that the run serves. `texts` are the
+    /// digests of the two commands.
     ///
-    /// An id ignores dates, so it recognizes a command on another day. Where the ids are equal, only
-    /// commands that stay exactly the same show that they differ in more than a date.
+    /// A job id ignores dates, so it identifies a command across days. If the two ids are equal,
+    /// the commands may differ only by a date, so they count only if their exact texts persist.
     pub(super) fn follow_variants(
         &mut self,
         due_time: HostTime,
@@ -71,7 +73,7 @@ impl Observer<'_> {
         let is_current = |last| records.is_recent(last) || (goes_on && is_brief_absence(last));
         let have_just_differed = variants.last_seen_by_id().is_some_and(is_brief_absence);
         let have_agreed = !variants.keep_commands(is_current) && !have_just_differed;
-        // After a pause in which the hosts have agreed, other commands are another suspicion.
+        // If the hosts have agreed for longer than `PAUSE`, new commands start a new suspicion.
         if have_agreed {
             variants.drop_suspicion_if(|known| {
                 due_time.since(known.last) > PAUSE && !known.is_about(&jobs)
@@ -91,7 +93,8 @@ impl Observer<'_> {
         let first_seen = variants.add(commands, due_time).into_iter();
         let lasting = first_seen.filter(|first| due_time.since(*first) >= harmless);
         let count = lasting.count();
-        // Commands with different ids are the clearer evidence, for as long as they come.
+        // Prefer a suspicion about different ids while those still occur: they are clearer
+        // evidence.
         let has_clearer = variants.has_different_ids()
             && variants
                 .suspicion()

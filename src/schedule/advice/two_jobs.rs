@@ -1,8 +1,8 @@
 //! Notices two jobs under one key, of which only one runs at each due time.
 //!
-//! Two different commands are not yet two jobs: during a deployment, hosts have different versions
-//! of one job. So the journal first records a [`CommandDifference`], and it is reported only once it is
-//! certain. Version 0.2.1 reads that verdict too, and so does not contradict it.
+//! Different commands do not prove two jobs: during a deployment, hosts have different versions of
+//! one job. So the journal first records a [`CommandDifference`], which is reported only once two
+//! jobs are certain. Version 0.2.1 reads that verdict too, and so reports the same.
 //!
 //! | the start and the run have | verdict |
 //! |---|---|
@@ -23,7 +23,7 @@ use crate::schedule::decision::due::{Due, MINUTE};
 use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
-    /// Looks at a start that another run serves, and records what their commands show.
+    /// Compares the commands of a start and of the run that serves it, and records any difference.
     ///
     /// Returns the mismatch if this start is the one to report it: the first of its due time for
     /// which the difference is certain.
@@ -44,9 +44,9 @@ impl Observer<'_> {
         self.record_difference(&pair, due.identity.job.clone(), cannot_wait)
     }
 
-    /// Returns whether the host of the run starts the key again, as a script with a loop does. A line
-    /// with `--grace` may ask all day long, and its command may be edited meanwhile. So there, only a start
-    /// right after the run counts.
+    /// Returns whether the run's host is starting the key again, as a script with a loop does. A
+    /// line with `--grace` may start all day long, and its command may be edited meanwhile. For
+    /// such a line, only a start right after the run counts.
     fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
         let due = pair.due;
         let asks_once = due.policy.grace.is_none() && due.is_on_time();
@@ -54,8 +54,8 @@ impl Observer<'_> {
         pair.has_one_host() && due.trigger != Trigger::Reboot && (asks_once || follows_run)
     }
 
-    /// Looks at a start that another run serves, and follows their commands if they are variants.
-    /// Returns the suspicion if the start `may_print` it, and is the first to do so.
+    /// Tracks the commands of a start and of the run that serves it, if they are variants. Returns
+    /// the suspicion if `may_print` is set and no other start has printed it.
     pub(super) fn check_for_variants(&mut self, due: &Due, may_print: bool) -> Option<Suspicion> {
         let pair = self.pair(due)?;
         if pair.run.is_manual || !pair.are_variants() {
@@ -100,7 +100,8 @@ impl Observer<'_> {
         let was_certain = difference.jobs.is_some();
         let is_certain = is_proven || was_certain || are_two_jobs(pair, &difference);
         let is_reported_for_due_time = was_certain && difference.last == run.due;
-        // The difference has room for only a few ids, so an unknown one does not end it.
+        // A difference stores only a few ids, so an unknown id must not replace a proven
+        // difference.
         if !is_certain && self.advice().two_jobs().is_some() {
             return None;
         }
@@ -124,7 +125,7 @@ impl Observer<'_> {
         let difference = self.job.records.command_difference()?;
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
-        // Between hosts, a difference that has paused is taken for another deployment.
+        // If hosts differ again after a pause, assume a new deployment.
         let is_recent = self.advice().current_difference().is_some();
         let comes_again = same_commands && (pair.has_one_host() || is_recent);
         (same_due_time || comes_again).then_some(difference)
@@ -142,7 +143,7 @@ fn are_two_jobs(pair: &Pair<'_>, difference: &CommandDifference) -> bool {
     let started_together = due.started.since(run.started) < MINUTE;
     let two_lines_on_one_host = same_host && started_together && !pair.has_one_program();
 
-    // One host has only one version at a time, so there a second due time is proof enough.
+    // A host has one version at a time, so on a single host a second due time is proof enough.
     let same_commands = difference.includes(skipped) && difference.includes(&run.job);
     let age = run.due.since(difference.first);
     let outlasts_a_deployment = age >= LONGEST_DEPLOYMENT || (same_host && !age.is_zero());

@@ -14,7 +14,7 @@ use jiff::{Timestamp, ZonedDateTime};
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment};
 
-/// The last moment of 2023. Any other would do, if it is the same on every host.
+/// The last moment of 2023. The choice is arbitrary, but must be the same on every host.
 const SAMPLE_START: HostTime = HostTime::from_unix_millis(1_704_067_199_999);
 
 /// The maximum length in bytes, which leaves room for a zone name in the column.
@@ -51,12 +51,12 @@ impl Calendar {
         }
     }
 
-    /// Returns whether its text names its zone.
+    /// Returns whether the calendar has a zone with an IANA name, such as `Europe/Berlin`.
     pub(crate) fn has_named_zone(&self) -> bool {
         self.zone.as_ref().and_then(TimeZone::iana_name).is_some()
     }
 
-    /// Removes the zone if it has the given name, and returns whether it had.
+    /// Removes the zone if it has the given name, and returns whether it was removed.
     pub(crate) fn remove_zone(&mut self, name: &str) -> bool {
         let removed = self.zone.take_if(|zone| zone.iana_name() == Some(name));
         removed.is_some()
@@ -123,10 +123,11 @@ impl Calendar {
         other.is_never_later_than(self, Duration::ZERO)
     }
 
-    /// Returns whether each time of the fields comes at most `delay` after one of `other`.
+    /// Returns whether each due time of `self` is at most `delay` after one of `other`, ignoring
+    /// zones.
     pub(crate) fn is_never_later_than(&self, other: &Self, delay: Duration) -> bool {
         let [own, other] = [self, other].map(|calendar| calendar.in_zone(TimeZone::UTC));
-        // All days have the same times, and four years have each kind of day.
+        // A line has the same times on each of its days, and four years include every kind of day.
         let days = (0..1461).map(|day| own.next(SAMPLE_START + Duration::from_secs(day * 86_400)));
         let mut times = own.sample().into_iter().chain(days);
         times.all(|time| other.next((time - delay).just_before()) <= time)

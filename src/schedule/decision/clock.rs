@@ -1,8 +1,8 @@
 //! Compares a host's clock with the store's.
 //!
 //! A host chooses its due time by its own clock, so a wrong clock runs the job for the wrong due
-//! time. But if the two clocks disagree, either may be wrong. The host therefore goes by its own
-//! until another start has agreed with the store.
+//! time. But if the two clocks disagree, either may be wrong. So the host trusts its own clock
+//! until another start has agreed with the store's.
 
 use std::time::Duration;
 
@@ -11,17 +11,18 @@ use super::job::ScheduledJob;
 use crate::lock::millis;
 use crate::records::journal::{DueRecord, WrongClock};
 
-/// The verdict on a host's clock. `skew` is how many milliseconds it is ahead of the store's.
+/// The verdict on a host's clock. `skew` is its lead over the store's clock, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::schedule) enum HostClock {
-    /// It is close enough to the store's, or it does not matter.
+    /// The clock is close enough to the store's, or does not matter.
     Accepted,
-    /// It disagrees with the store's, and nothing shows which of them is wrong.
+    /// The two clocks disagree, and nothing shows which is wrong.
     Disputed { skew: i64 },
-    /// It disagrees with the store's, and another start has agreed with the store.
+    /// The two clocks disagree, and another start has agreed with the store.
     Wrong {
         skew: i64,
-        /// Whether this start has to report it. Of hosts that start together, only the first does.
+        /// Whether this start must report the clock. Of hosts that start together, only the first
+        /// does.
         is_first: bool,
     },
 }
@@ -31,11 +32,11 @@ impl HostClock {
         matches!(self, Self::Wrong { .. })
     }
 
-    /// Returns the start as it counts under this verdict.
+    /// Returns the start, adjusted for this verdict.
     pub(in crate::schedule) fn adjust(self, mut due: Due) -> Due {
         match self {
             Self::Accepted => due,
-            // The start keeps its due time. The skew marks what it records as doubtful.
+            // The start keeps its due time. A nonzero skew marks its records as doubtful.
             Self::Disputed { skew } => {
                 due.admission.skew = skew;
                 due
@@ -71,7 +72,8 @@ impl ScheduledJob {
 
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
         if due.is_interval() || is_tolerable(skew) {
-            // This start sides with the store against any host that has disagreed with it.
+            // This start confirms the store's clock, so any host that disagreed with the store is
+            // wrong.
             let mut refuted = self.records.wrong_clock().cloned();
             if let Some(clock) = &mut refuted {
                 clock.refuted = true;

@@ -27,14 +27,14 @@ pub struct CheckIn {
 /// How far a start has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stage {
-    /// This is its first call, before it asks for the key. It is made again after the head start of
-    /// preferred hosts.
+    /// The start's first call, before it requests the lock. The call is repeated after the head
+    /// start of the preferred hosts.
     Arriving,
-    /// It stands by outside the key's queue, which only the first few starts join.
+    /// The start polls outside the key's queue, which only the first few starts join.
     Polling,
-    /// It has asked for the key, and has been refused.
+    /// The start has requested the lock, and was refused.
     Refused,
-    /// It has the lease, and is about to run the job.
+    /// The start holds the lease, and is about to run the job.
     Granted(Token),
 }
 
@@ -45,9 +45,9 @@ pub(in crate::schedule) struct Decision {
     pub due: Due,
     /// Why the start need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
-    /// Whether it should leave the key to others for now, and check in again later.
+    /// Whether the start should check in again later, instead of requesting the lock now.
     pub polls: bool,
-    /// Whether it uses up one of the places in the key's queue.
+    /// Whether the start takes one of the places in the key's queue.
     pub takes_queue_place: bool,
     pub clock: HostClock,
     /// The record of wrong clocks, updated for this start.
@@ -72,8 +72,8 @@ pub(in crate::schedule) fn decide(
 ) -> Decision {
     let mut job = job.clone();
 
-    // Which due time is this start for? That is settled on arrival, and later calls bring the
-    // answer along.
+    // Which due time is this start for? That is decided on arrival, and later calls carry the
+    // result in `call.due`.
     let mut due = call.due.clone();
     let mut clock = HostClock::Accepted;
     if call.stage == Stage::Arriving {
@@ -85,7 +85,7 @@ pub(in crate::schedule) fn decide(
     }
     due.admission.last_due = job.last_success_before(&due);
 
-    // Does the job still have to run? After its grant, no holder is in a start's way.
+    // Does the job still have to run? Once the start has the lock, no holder can be in its way.
     let in_the_way: &[Holder] = match call.stage {
         Stage::Granted(_) => &[],
         Stage::Arriving | Stage::Polling | Stage::Refused => holders,

@@ -1,5 +1,4 @@
-//! Maps a start of `run --every` to its due time. That goes by the host's clock, which cron also
-//! uses.
+//! Maps a start of `run --every` to its due time. The mapping uses the host's clock, as cron does.
 
 use std::cmp::Reverse;
 use std::iter::successors;
@@ -14,8 +13,8 @@ use crate::records::{JobEndCause, Stamp};
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
-/// A start is near its due time for this long, which allows for a line that sleeps first. Any two
-/// time zones differ by a multiple of it.
+/// How long after its due time a start counts as near, which allows for a line that sleeps first.
+/// Any two time zones differ by a multiple of these 15 minutes.
 pub(super) const NEAR: Duration = Duration::from_secs(15 * 60);
 
 pub(in crate::schedule) const MINUTE: Duration = Duration::from_secs(60);
@@ -26,10 +25,11 @@ pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
 /// count for 02:00.
 const EARLY: Duration = Duration::from_secs(50);
 
-/// How far apart two lines for one key may be and still share a run, unless `--grace` says.
+/// How far apart two lines for one key may be and still share a run. `--grace` overrides this.
 const STAGGER: Duration = Duration::from_secs(1800);
 
-/// How much of its `--wait` a start keeps for the store, however many hosts are preferred to it.
+/// The part of `--wait` that a start reserves for getting the lock, and never spends waiting for
+/// preferred hosts.
 const TIME_TO_GET_THE_LOCK: Duration = Duration::from_secs(10);
 
 /// The part of the grace that a start never spends waiting for preferred hosts. Capped at half the grace.
@@ -132,7 +132,7 @@ impl Due {
         }
     }
 
-    /// Returns the invocation as by a scheduler that uses one of these zones.
+    /// Sets the zones that the scheduler may use, and chooses the one that best fits the start.
     pub(crate) fn in_one_of(mut self, zones: &[TimeZone]) -> Self {
         if let Every::Calendar(calendar) = &self.every {
             self.zone_candidates = zones.iter().map(|zone| calendar.or_in(zone)).collect();
@@ -140,9 +140,9 @@ impl Due {
         self.in_best_zone(None)
     }
 
-    /// Chooses the zone in which the start is on time. `proven` is the calendar in the zone that
-    /// has explained the starts so far. That zone is given up only for one in which the start is
-    /// punctual, because a late start may be within the grace in some other zone by chance.
+    /// Chooses the zone in which the start is on time. `proven` is the calendar that has fitted the
+    /// starts so far. Its zone is replaced only by one in which the start is punctual, because a
+    /// late start may fall within the grace in another zone by chance.
     pub(in crate::schedule) fn in_best_zone(self, proven: Option<&Calendar>) -> Self {
         let read_by =
             |calendar: &Calendar| self.moved(Every::Calendar(calendar.clone()), self.started);
@@ -170,7 +170,8 @@ impl Due {
         Some(self.moved(Every::Calendar(named.clone()), self.started))
     }
 
-    /// Returns the invocation in another zone than the named one, if it is near its due time there.
+    /// Returns the start in a zone other than the named one, if it is near its due time in that
+    /// zone.
     pub(in crate::schedule) fn in_unnamed_zone(&self) -> Option<Self> {
         let others = self.zone_candidates.iter().skip(1).cloned();
         others
@@ -338,7 +339,7 @@ impl Due {
                 .is_some_and(|length| delay > length)
     }
 
-    /// Returns how long this start leaves the job to the preferred hosts, if it is still to be done.
+    /// Returns how long this start waits for the preferred hosts, unless the job is already done.
     pub(crate) fn head_start_of_others(&self) -> Duration {
         let Some(preference) = self
             .policy
@@ -348,15 +349,15 @@ impl Due {
         else {
             return Duration::ZERO;
         };
-        // A start that is later than its `--wait` loses the run.
+        // A start that waits beyond its `--wait` may no longer run the job.
         let spare = self
             .within_latest_start(Duration::MAX)
             .saturating_sub(TIME_TO_GET_THE_LOCK);
         preference.delay_within(self.slack().min(spare).min(self.spare_grace()))
     }
 
-    /// Returns how long a start may wait without becoming late. That counts from the due time, because each
-    /// step of a script begins after the waits of those before it.
+    /// Returns how long a start may wait without becoming late. This counts from the due time,
+    /// because the waits of a script's steps add up.
     fn spare_grace(&self) -> Duration {
         if self.delay() > self.grace() {
             return Duration::MAX;
@@ -438,8 +439,9 @@ impl Due {
         self.is_reached_by(stamp) && stamp.at < self.latest()
     }
 
-    /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
-    /// for a later one that has come by the store's time `now`, though not by this host's.
+    /// Returns whether a run for `stamp` counts for this start. The run must be for the same due
+    /// time, or for a later one that the store's clock (`now`) has reached, although this host's
+    /// has not.
     pub(in crate::schedule) fn is_covered_by(&self, stamp: Stamp, now: StoreTime) -> bool {
         let has_come = self.is_interval() || stamp.at.taken_as_store_time() <= now + MINUTE;
         self.matches(stamp) || (self.is_reached_by(stamp) && has_come)

@@ -7,8 +7,8 @@ use crate::records::journal::DueRecord;
 use crate::records::{JobRecords, Run, TriedDue};
 
 impl DueRecord {
-    /// Returns whether this is the record of a start's due time. What a fast clock has done ahead
-    /// of time does not count for a host whose clock is right.
+    /// Returns whether this is the record of a start's due time. A record made early by a host with
+    /// a fast clock does not count for a host whose clock is right.
     fn belongs_to(&self, due: &Due) -> bool {
         let is_ahead_of_time = self.skew > 0 && due.admission.skew == 0;
         due.matches(self.stamp) && !is_ahead_of_time
@@ -42,14 +42,14 @@ impl JobRecords {
         self.last_run().filter(|run| run.due == due_time)
     }
 
-    /// Returns whether the run with this token has been recorded, or a later one. A call may be
-    /// repeated, or arrive late.
+    /// Returns whether the run with this token, or a later run, is already recorded. A check-in may
+    /// be repeated, or arrive late.
     pub(in crate::schedule) fn has_begun(&self, due: &Due, token: Token) -> bool {
         self.run_for(due).is_some_and(|run| token <= run.token)
     }
 
-    /// Keeps a start's grace and the offset of its zone. Another host needs both to know when the
-    /// job is overdue.
+    /// Stores a start's grace and UTC offset. Other hosts need both to tell when the job is
+    /// overdue.
     pub(in crate::schedule) fn follow_line_of(&mut self, due: &Due) {
         let offset = due.calendar().and_then(|it| it.nameless_offset(due.next));
         self.set_grace_and_offset(due.policy.grace, offset);
@@ -57,10 +57,10 @@ impl JobRecords {
 }
 
 impl ScheduledJob {
-    /// Returns how the runs for a start's due time have ended, if that is the last one that was tried.
+    /// Returns the results of the runs for a start's due time, if no later due time has been tried.
     pub(in crate::schedule) fn tried(&self, due: &Due) -> Option<TriedDue> {
         let tried = self.records.last_tried_due()?;
-        // What a fast clock has run ahead of time does not count for a host whose clock is right.
+        // An early run by a host with a fast clock does not count for a host whose clock is right.
         let counts = !tried.ran_ahead_of_time || due.admission.skew != 0;
         (counts && due.is_covered_by(tried.stamp, self.now)).then_some(tried)
     }

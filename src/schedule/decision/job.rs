@@ -21,7 +21,7 @@ pub(crate) struct ScheduledJob {
     pub(crate) now: StoreTime,
     /// The age of the run in progress. The records alone show none: see `ScheduleState::with_holders`.
     pub(in crate::schedule) running: Option<Duration>,
-    /// Whether that run is past the time for which it keeps the job from being overdue.
+    /// Whether the run in progress has taken too long to keep the job from being overdue.
     pub(super) has_run_too_long: bool,
     /// The longest recent success in the coverage, or in the history once that has been read.
     pub(in crate::schedule) longest_success: Option<Duration>,
@@ -98,14 +98,14 @@ impl ScheduledJob {
         self.records.last_failure().map(|failure| failure.at)
     }
 
-    /// Returns the host on which the job has failed last, if it is the first that its line prefers.
+    /// Returns the host of the job's last failure, if that host is first in `--prefer`.
     pub(crate) fn preferred_host_that_failed(&self) -> Option<&str> {
         let host = self.records.last_failure()?.host?;
         let is_preferred = is_name_of(self.records.preferred_host()?, host);
         (is_preferred && !self.has_recorded_interruption()).then_some(host)
     }
 
-    /// Returns the due time of the last success before that of a start.
+    /// Returns the latest due time before `due` that had a success.
     pub(in crate::schedule) fn last_success_before(&self, due: &Due) -> Option<HostTime> {
         let is_earlier = |at: &HostTime| *at < due.at;
         let recorded = self.records.last_successful_dues().into_iter().flatten();

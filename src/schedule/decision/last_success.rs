@@ -17,7 +17,7 @@ pub struct Schedule {
     pub every: Duration,
     /// Name of the host of the last successful run; `None` if none has succeeded yet.
     pub host: Option<String>,
-    /// Time since the end of that run, or of the first one that failed.
+    /// Time since the end of that run, or else since the job became known.
     pub ago: Duration,
 }
 

@@ -1,5 +1,5 @@
-//! Whether a start runs the job, and whether the job is overdue. This part carries the promise that a
-//! job runs once for each due time, so it imports nothing else of `schedule/`.
+//! Whether a start runs the job, and whether the job is overdue. This module guarantees that a job
+//! runs once per due time, so it imports nothing from the rest of `schedule/`.
 //!
 //! Every host's scheduler starts the job. Each start *checks in* with the store on arrival, while it
 //! waits, and once more after it has been granted the lock. It runs the job if that last check-in

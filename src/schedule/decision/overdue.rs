@@ -48,8 +48,8 @@ impl ScheduledJob {
         Some(self.due_at())
     }
 
-    /// Returns whether a run is in progress that began within half a period after `due`, and takes
-    /// its usual time.
+    /// Returns whether a run is in progress that began within half a period after `due`, and has
+    /// not taken unusually long.
     pub(in crate::schedule) fn has_timely_run(&self, due: StoreTime) -> bool {
         let Some(held) = self.running else {
             return false;
@@ -77,7 +77,7 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns the first due time of a declared job, until it has had a success since.
+    /// Returns the first due time after the job's declaration, unless the job has succeeded since.
     fn first_declared(&self) -> Option<StoreTime> {
         let declared_at = self.records.declared_since()?;
         let has_succeeded_since = self.records.was_ever_settled() && self.since() >= declared_at;
@@ -146,7 +146,7 @@ impl ScheduledJob {
         })
     }
 
-    /// Returns the first due time that is still to come, whatever has become of the earlier ones.
+    /// Returns the next due time in the future, whether or not the earlier ones had a success.
     pub(crate) fn coming_due_time(&self) -> StoreTime {
         match self.open_due_time_before(self.now) {
             Some(last) => self.next_due(last),
@@ -163,7 +163,7 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns until when a punctual start waits for the store or the key.
+    /// Returns when a punctual start for `due` stops waiting for the store or the key.
     pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
         let latest_start = self.records.latest_start().unwrap_or(Duration::MAX);
         due + latest_start.min(self.period(due) / 2)
@@ -187,8 +187,8 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether a run is for a due time whose grace has not yet passed. The scheduler may start it
-    /// before the store expects that, as with an interval when the clocks change.
+    /// Returns whether a run is for a due time whose grace has not yet passed. The run may start
+    /// earlier than the store expects, as an interval job does when the clocks change.
     pub(crate) fn is_within_grace(&self, run: &Holder) -> bool {
         let due = match self.records.last_run() {
             Some(it) if it.token == run.grant.token && !it.is_manual => {

@@ -1,5 +1,6 @@
-//! Whether a run of the job is in progress, and takes its usual time. Other commands may use the key too,
-//! and a dead host's lease stays, so [`ScheduledJob::is_lease_of_job`] has to say whose a lease is.
+//! Whether a run of the job is in progress, and whether it has taken too long. Other commands may
+//! use the key too, and a dead host's lease stays in the store, so
+//! [`ScheduledJob::is_lease_of_job`] decides which leases are the job's.
 
 use std::time::Duration;
 
@@ -51,7 +52,8 @@ impl ScheduledJob {
             if self.is_lease_of_job(run, None) {
                 !self.takes_usual_time(run)
             } else {
-                // However long another command may take, the job does not run meanwhile.
+                // Another command keeps the job from running, so allow it only the job's usual
+                // time.
                 !is_usual(run.held, self.records.last_duration())
             }
         });
@@ -84,15 +86,17 @@ pub(super) fn refuses_requests(holders: &[Holder]) -> bool {
     holders.iter().any(|row| row.excludes(&Terms::default()))
 }
 
-/// Returns whether a block or a lease keeps the job from beginning. The next start takes an expired one over.
+/// Returns whether a block or a live lease keeps the job from starting. An expired lease does not,
+/// because the next start takes it over.
 pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
     holders
         .iter()
         .any(|row| row.state.is_live() || row.state == State::Blocked)
 }
 
-/// Returns whether neither the `longest` recent success nor a `--timeout` of its own explains a run's length.
-/// Such a run is STUCK, lets its job become overdue, and makes the starts that it turns away say so.
+/// Returns whether a run has taken longer than both the `longest` recent success and its own
+/// `--timeout` explain. Such a run is STUCK: its job can become overdue, and refused starts report
+/// it.
 pub(crate) fn is_too_long(run: &Holder, longest: Option<Duration>) -> bool {
     let limit = run.grant.owner.time_limit();
     let is_allowed = limit.is_some_and(|limit| limit.is_own && run.held <= limit.length);

@@ -7,8 +7,9 @@ use crate::records::journal::{DueRecord, Missed};
 use crate::records::{RecordedRunState, Run};
 
 impl ScheduledJob {
-    /// Returns the last run, if its job has begun, has had no result of its own, and is not running.
-    /// `holders` have to be read together with the records. A start that has the lock needs none.
+    /// Returns the last run if it was interrupted: its job began, has no result, and is not
+    /// running. `holders` must come from the same read as the records. A start that holds the lock
+    /// can pass none.
     pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
         let run = self.records.last_run()?;
         let is_its_lease = |row: &Holder| row.state.is_live() && row.grant.token == run.token;
@@ -42,13 +43,14 @@ impl ScheduledJob {
             .is_some_and(|run| !run.end.is_closed())
     }
 
-    /// Returns whether the last end that is recorded is that of an interrupted run.
+    /// Returns whether the last run with a recorded end was interrupted.
     pub(crate) fn has_recorded_interruption(&self) -> bool {
         let is_last_end = |run: Run| run.token == self.records.last_ended();
         self.interrupted_run(&[]).is_some_and(is_last_end) || self.records.was_cancelled()
     }
 
-    /// Returns whether a later run has replaced the record that would show such an interruption.
+    /// Returns whether a run has begun since the last recorded end. Its record then hides whether
+    /// the earlier run was interrupted.
     pub(crate) fn has_begun_run_since_last_end(&self) -> bool {
         let last_run = self.records.last_run();
         last_run.is_some_and(|run| run.token > self.records.last_ended())

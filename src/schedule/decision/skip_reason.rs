@@ -1,6 +1,6 @@
-//! Whether a start has to run its job. It has to, unless one of these is found, in this order: a
-//! resolution or a success for its due time, no try left, a run in progress, an earlier run under
-//! `--at-most-once`, or the end of `--wait`.
+//! Whether a start has to run its job. The reasons to skip are checked in this order: a resolution
+//! or a success for the due time, no tries left, a run in progress, an earlier run under
+//! `--at-most-once`, and the end of `--wait`.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ pub enum SkipReason {
 }
 
 impl SkipReason {
-    /// Returns whether it holds for the rest of the due time.
+    /// Returns whether the reason is final: waiting cannot change it for this due time.
     pub(crate) fn is_final(&self) -> bool {
         !matches!(self, Self::Running | Self::Overrun)
     }
@@ -87,8 +87,8 @@ impl ScheduledJob {
         (was_waiting || self.has_recorded_success(due)).then_some(SkipReason::Resolved { by })
     }
 
-    /// Applies `--at-most-once` and `--wait`. While the key is taken, the start waits as usual: the
-    /// holder may yet succeed, and a start that gives up has to name it.
+    /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the start
+    /// waits as usual: the holder may yet succeed, and a start that gives up must name the holder.
     fn forbidden_start(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
         if refuses_requests(rows) {
             return None;
@@ -176,7 +176,8 @@ impl ScheduledJob {
         ))
     }
 
-    /// Finds a run of the job that renews its lease. Any other command is merely in the way.
+    /// Skips the start if a run of this job is renewing its lease. Another command is no reason to
+    /// skip.
     fn skip_for_renewing_run(
         &self,
         due: &Due,

@@ -48,7 +48,7 @@ impl RunPolicy {
     }
 }
 
-/// What tells a start from the others of its key.
+/// What distinguishes a start from other starts of the same key.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct StartIdentity {
     pub id: i64,
@@ -59,10 +59,10 @@ pub(crate) struct StartIdentity {
 /// What a start learns from the store at its check-ins.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Admission {
-    /// Whether the start has checked in before it left the job to the preferred hosts.
+    /// Whether the start has already checked in once, before waiting for the preferred hosts.
     pub has_arrived: bool,
-    /// How far the host's clock is ahead of the store's, if that could select another due time,
-    /// or else 0.
+    /// How many milliseconds the host's clock is ahead of the store's. 0 unless the difference
+    /// could select another due time.
     pub skew: i64,
     /// The due time of the last success.
     pub last_due: Option<HostTime>,

@@ -1,4 +1,4 @@
-//! Chooses the time zone in which a start is read.
+//! Chooses the time zone in which a start's due time is computed.
 //!
 //! Debian's cron passes `CRON_TZ` on without obeying it. So a zone that `--every` copies from that
 //! variable may not be the scheduler's. A start that is near its due time in just one of the two zones
@@ -16,7 +16,7 @@ impl ScheduledJob {
         let Some(named) = due.in_named_zone() else {
             return due.in_best_zone(proven);
         };
-        // A declaration alone shows nothing.
+        // A calendar that was only declared, with no recorded start, proves nothing about the zone.
         let proven = proven.filter(|_| !self.records.due_times().is_empty());
         let has_fitted = proven.is_some_and(|stored| is_read_by(&named, stored));
         let Some(unnamed) = due.in_unnamed_zone() else {
@@ -28,11 +28,11 @@ impl ScheduledJob {
             };
         };
         let takes_named = match self.is_cron_tz_obeyed(&due) {
-            // A line that asks every hour is near a due time in any zone once a day.
+            // A line that starts every hour is near a due time once a day in any zone.
             Some(true) => named.is_on_time() || has_fitted,
             Some(false) => false,
             None if named.is_near_due_time() => named.next >= unnamed.next,
-            // Only a line with a grace of its own is late on purpose.
+            // Only a line with an explicit `--grace` starts late on purpose.
             None => named.policy.grace.is_some() && named.is_on_time(),
         };
         if takes_named { named } else { unnamed }
@@ -61,8 +61,9 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether a start fits the named zone, while the key has the same fields in another.
-    /// That other zone would go on getting the run if its due times come first.
+    /// Returns whether the stored calendar must switch to the named zone: the start fits that zone,
+    /// but the same fields are stored in another. Otherwise the stored zone would keep getting the
+    /// run whenever its due times come first.
     pub(in crate::schedule) fn has_to_adopt_named_zone(&self, due: &Due) -> bool {
         let (Some(named), Some(stored)) = (due.in_named_zone(), &self.calendar) else {
             return false;
@@ -82,7 +83,7 @@ impl ScheduledJob {
         last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
     }
 
-    /// Returns the stored calendar if the last start was on time by it, which suggests that its
+    /// Returns the stored calendar if the last start was on time. That suggests that the calendar's
     /// time zone is the scheduler's.
     fn proven_calendar(&self) -> Option<&Calendar> {
         if self.was_started_on_time() {

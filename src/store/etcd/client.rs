@@ -66,8 +66,8 @@ impl Gateway {
         answer.transpose().ok_or_else(invalid)
     }
 
-    /// Watches keys until an event wakes the waiter, or for `limit`. Only the end of the
-    /// connection ends a watch.
+    /// Watches keys until an event wakes the waiter, or for `limit`. The connection is then closed,
+    /// because that is the only way to cancel the watch.
     pub(super) fn watch(&mut self, request: &Value, limit: Duration) -> Result<()> {
         let mut open = self.dialer.resume(self.open.take(), log_in)?;
         let end = clock::now() + limit;
@@ -153,7 +153,7 @@ fn log_in(dial: &Dial<'_>) -> Result<HttpConnection, Failure> {
         stays: true,
     };
     let broken = |error| error::at_login(dial.server, &error);
-    // Nothing was requested yet, so no outcome is unknown.
+    // The caller's request has not been sent yet, so report that it was not executed.
     let refused = |refusal| match error::refused(dial.server, &refusal) {
         StoreError::Unavailable(text) => StoreError::Unreachable(text),
         error => error,

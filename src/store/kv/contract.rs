@@ -21,13 +21,13 @@ pub(crate) trait KvBackend: Debug + Send {
 
     fn dialer_mut(&mut self) -> Option<&mut Dialer>;
 
-    /// Makes all changes to the key of `snapshot`, or none: if a cell is not as expected, if the
-    /// snapshot is too old to rely on, or if a lease is to be granted while the server is
-    /// [closed](Snapshot::closed). Without changes, it reads the key.
+    /// Applies all `changes` to the key of `snapshot` atomically. Applies none if a cell is not as
+    /// expected, if the snapshot is too old to rely on, or if they grant a lease while the server
+    /// is [closed](Snapshot::closed). With no `changes`, this only reads the key.
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed>;
 
-    /// Returns up to `limit` keys after this one, in the order of their bytes. Fewer
-    /// mean that there are no more.
+    /// Returns up to `limit` keys that sort after `after`, in byte order. A shorter page is the
+    /// last.
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;
 
     /// Sleeps until the key may be free and this waiter is first, or for `limit`.
@@ -83,13 +83,13 @@ pub(crate) struct Cell {
     pub(crate) text: String,
     /// A sequence number, larger than that of any earlier cell. A lease's mark is its token.
     pub(crate) mark: u64,
-    /// Differs after each change.
+    /// Changes with each write to the cell.
     pub(crate) version: u64,
     pub(crate) made_at: i64,
     /// When the cell was made or last renewed.
     pub(crate) renewed_at: i64,
-    /// The server's own countdown of the lease, while it runs. No clock jump can end such
-    /// a lease.
+    /// The server's own countdown of the lease, while that countdown runs. A clock jump cannot
+    /// expire a lease that has one.
     pub(crate) timer: Option<Countdown>,
     /// The cell as it is stored, for a server whose versions may repeat. Otherwise empty.
     pub(crate) stored: Vec<u8>,
@@ -109,8 +109,7 @@ pub(crate) struct Snapshot {
     pub(crate) key: Key,
     /// The moment, in milliseconds since 1970 UTC, by the server's clock.
     pub(crate) now: i64,
-    /// How long the server grants nothing, because it may have lost leases that have
-    /// not expired.
+    /// How much longer the server refuses all grants, because it may have lost unexpired leases.
     pub(crate) closed: Duration,
     pub(crate) cells: Vec<Cell>,
     /// The version of all cells together, if the server has one.
@@ -226,9 +225,9 @@ pub(crate) enum Mutation {
     Renewed(String),
     /// The same cell with this text.
     Rewritten(String),
-    /// A cell with this mark and creation time. Either it raises the mark of the expected cell,
-    /// or it restores a lost one. A server accepts a lost lease only while it is closed.
+    /// A cell with the given text, mark and creation time. Used to raise an existing cell's mark,
+    /// or to restore a lost cell. A server accepts a lost lease only while the server is closed.
     Restored(String, u64, i64),
-    /// No cell. This wakes the first waiter, and so does [`Mutation::Rewritten`].
+    /// Deletes the cell. This wakes the first waiter, and so does [`Mutation::Rewritten`].
     Removed,
 }

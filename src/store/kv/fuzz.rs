@@ -64,9 +64,9 @@ fn check(mut snapshot: Snapshot) -> bool {
     cell.text = text;
     snapshot.cells.push(cell);
     let again = &snapshot.rows()[&row.grant.slot];
-    // The writer derives the end from the phase.
+    // The writer derives `expires_at` from the phase.
     row.expires_at = again.expires_at;
-    // At the ends of time, sums saturate and lose their lengths.
+    // At `i64::MIN` and `i64::MAX`, sums saturate, so durations do not survive the round trip.
     if !matches!(row.granted_at, i64::MIN | i64::MAX) {
         assert_eq!(*again, row);
     }

@@ -1,14 +1,13 @@
 //! Locks on servers that keep named strings instead of tables.
 //!
-//! A key has a cell for each slot, and one for each waiter. A store's own module
-//! implements [`KvBackend`]: it reads a key's cells, and changes some of them if nobody else
-//! has. [`KvStore`] builds a [`Store`](super::Store) on that. [`crate::lock::rules`]
-//! decides what becomes of the cells, by the server's clock, so that the server itself
-//! needs no rules. It may delete obsolete cells.
+//! A key has a cell for each slot, and one for each waiter. Each backend implements [`KvBackend`],
+//! which reads a key's cells and updates them by compare-and-swap. [`KvStore`] builds a
+//! [`Store`](super::Store) on that. The client applies [`crate::lock::rules`] with the server's
+//! clock, so the server needs no lock logic. The server may delete obsolete cells.
 //!
-//! Most operations are one exchange: the store assumes that the key is as it last saw
-//! it, or unused. The server answers each change with the key's cells, so that a wrong
-//! assumption costs one more exchange.
+//! Most operations take one round trip: the store assumes that the key is unchanged since the last
+//! read, or unused. The server answers each change with the key's cells, so a wrong assumption
+//! costs one more round trip.
 //!
 //! | file | contents |
 //! |---|---|

@@ -33,12 +33,12 @@ use crate::store::{
 };
 use crate::system::clock::{self, Tick};
 
-/// Number of attempts at one lead server before clients move on to the next, in case this one has
-/// a lease that its holder could not release.
+/// Attempts with one lead server before a client tries the next. The lead may be stuck with a lease
+/// that its holder could not release.
 const ROUNDS: usize = 5;
 /// How long a client may take between reading a key's state and copying it to another server.
 const COPY_TIME: Duration = Duration::from_millis(250);
-/// How often `retire` removes what other clients have copied back.
+/// Maximum rounds in which `retire` removes rows that other clients have copied back.
 const RETIRE_ROUNDS: usize = 8;
 
 /// A store of several servers.
@@ -128,7 +128,7 @@ impl<C: KvBackend> Quorum<C> {
         self.needed() - (self.servers.len() - answers.len())
     }
 
-    /// Refuses hosts that have turned out to be one server, which must not vote twice.
+    /// Fails if two hosts in the URL are the same server, which must not vote twice.
     fn check_distinct(&self) -> Result<()> {
         let mut known = HashSet::new();
         let mut processes = self.servers.iter().filter_map(|one| one.cells.process());
@@ -168,7 +168,7 @@ impl<C: KvBackend> Quorum<C> {
         if lagging.is_empty() {
             return;
         }
-        // Their answers may be old, or from the middle of a `retire`.
+        // Read again: the cached snapshots may be stale, or from the middle of a `retire`.
         let read = self.each_of(servers, |server| server.holders(Some(key)));
         let (lagging, sources) = self.lagging(key, &answering(&read));
         // After a failure, the next use of the key tries again.
@@ -233,7 +233,7 @@ impl<C: KvBackend> Quorum<C> {
             let raised = self.each(|number, server| {
                 grant_of(number).map_or(Ok(None), |grant| server.begin().set_token(grant, token))
             });
-            // They are all the same grant now.
+            // These servers now have the same token, so any of their grants will do.
             let mut raised = raised.into_iter().flatten().flatten();
             if let Some(grant) = raised.nth(self.needed() - 1) {
                 let is_contested = |answer: &_| matches!(answer, Ok(Acquired::Contested(..)));
@@ -242,8 +242,9 @@ impl<C: KvBackend> Quorum<C> {
                 }
                 // Read again, for the final token.
                 let rows = self.holders(Some(&request.key)).map_err(unknown)?;
-                // One server is enough to show a rival, whose grant may be on its way to the others. But a
-                // block needs a majority: a server that has missed `unblock` would keep it for ever.
+                // A rival lease counts if even one server shows it, because the rival may still be
+                // asking the others. A block needs a majority: a server that missed `unblock` would
+                // keep the block forever.
                 let mut seen =
                     Vec::from_iter(answers.into_iter().flat_map(|answer| match answer {
                         Ok(Acquired::Contested(_, rows)) => rows,
@@ -297,7 +298,8 @@ fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
         let count = |row: &&Holder| slot.iter().filter(|other| same(row, other)).count();
         let known = slot.iter().filter(|row| count(row) >= needed);
         let best = known.max_by_key(|row| (count(row), row.grant.token))?;
-        // A clock that is ahead is outvoted, and so is a server that has missed a renewal.
+        // Use the state of the row with the median expiry. That outvotes a server whose clock is
+        // ahead, or that has missed a renewal.
         let rows = slot.iter().filter(|row| same(row, best));
         let mut by_end: Vec<&Holder> = rows.clone().collect();
         by_end.sort_by_key(|row| Reverse(row.remaining));
@@ -446,7 +448,7 @@ impl<C: KvBackend> Waiters for Quorum<C> {
 }
 
 impl<C: KvBackend> Records for Quorum<C> {
-    /// A server may have missed the last runs.
+    /// Returns the newest copy of each state, because a server may have missed the last runs.
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let mut all = self.ask(|server| server.schedule_states(key))?.concat();
         all.sort_by_key(|state| (state.job.key().clone(), state.staleness()));
@@ -539,7 +541,7 @@ impl<C: KvBackend> Admin for Quorum<C> {
         findings.sort_by_key(|finding| finding.severity);
         findings.reverse();
         findings.retain(|finding| checks.insert(finding.check));
-        // A server gets back what it has lost only when somebody uses the key.
+        // A restarted server gets a key's records back only when a client uses that key.
         for finding in findings.iter_mut().filter(|it| it.check == PERSISTENCE) {
             finding.why = "if the servers restart, even one at a time, they forget blocks and which \
                            jobs have run, so that a job may run again";

@@ -16,7 +16,7 @@ use crate::store::WAITER_FORGOTTEN;
 /// that were late can renew them.
 const LEFTOVER: Duration = Duration::from_secs(24 * 3600);
 
-/// The milliseconds that a lease appears to have left when it is over by the clock, but the
+/// The milliseconds that a lease appears to have left if it has expired by the clock, but the
 /// server's own timer still runs.
 const OVERDUE: i64 = 500;
 
@@ -25,7 +25,7 @@ pub(super) const UNKNOWN: Token = Token(0);
 
 /// The text of a slot's cell, in JSON. Durations are in milliseconds.
 ///
-/// Text that another program wrote reads as the default: a lease without an end, which an
+/// Text written by another program parses as the default: a lease that never expires, which an
 /// operator can see and remove.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

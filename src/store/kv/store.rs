@@ -27,15 +27,15 @@ const ATTEMPTS: u32 = 20;
 /// How long a waiter sleeps if it is not first in the queue. It has to poll, because a release wakes only
 /// the first waiter, which may have died.
 const BEHIND_OTHERS: Duration = Duration::from_secs(2);
-/// The extra sleep for each further waiter ahead. It keeps the queue's order, and limits the polls of a
-/// long queue.
+/// The extra sleep for each further waiter ahead. This keeps the queue in order, and limits polling
+/// in a long queue.
 const PER_PLACE: Duration = Duration::from_millis(100);
 
 /// A store on a key-value server.
 #[derive(Debug)]
 pub(crate) struct KvStore<C> {
     pub(super) cells: C,
-    /// The last key that was read or changed, and when. Servers' modules keep no copy.
+    /// The snapshot of the last key read or changed, and when it arrived. Backends keep no copy.
     last: Option<(Snapshot, Tick)>,
     /// The lease that this store has last granted or extended.
     pub(super) own: Option<Row>,
@@ -54,7 +54,7 @@ impl<C: KvBackend> KvStore<C> {
         }
     }
 
-    /// Begins an operation. Its exchanges together end within the limit of one call.
+    /// Begins an operation. All of its round trips share the time limit of one call.
     pub(super) fn begin(&mut self) -> &mut Self {
         if let Some(dialer) = self.cells.dialer_mut() {
             dialer.begin(self.own.is_some());
@@ -90,8 +90,8 @@ impl<C: KvBackend> KvStore<C> {
         Ok(snapshot)
     }
 
-    /// Reads a key for a rule that needs the time of day. ZooKeeper has to be asked for that if
-    /// the key has no cells.
+    /// Reads a key for a rule that needs the time of day. If the key has no cells, ZooKeeper needs
+    /// a separate request for the time.
     fn read_with_time(&mut self, key: &Key) -> Result<()> {
         if self.read(key)?.now == 0 {
             self.cells.time()?;
@@ -100,8 +100,8 @@ impl<C: KvBackend> KvStore<C> {
         Ok(())
     }
 
-    /// Applies the changes that `decide` returns, and calls it again if the key was not as
-    /// remembered. Returns its last answer, and the key afterwards.
+    /// Applies the changes that `decide` returns, and calls `decide` again if the cached snapshot
+    /// was stale. Returns the last answer of `decide`, and the key's new snapshot.
     fn decide<T>(
         &mut self,
         key: &Key,
@@ -182,7 +182,7 @@ impl<C: KvBackend> KvStore<C> {
             .map(drop)
     }
 
-    /// Removes the rows of `retire` whose owner ids are `wanted`, and returns these ids.
+    /// Removes the rows in `retired_slots` whose owner ids pass `wanted`, and returns those ids.
     pub(super) fn retire_rows(
         &mut self,
         key: &Key,
@@ -267,9 +267,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
                 return Ok(Acquired::Queued(snapshot.holders()));
             }
         }
-        // The release removes overtaken waiters that have not renewed their cells by then. But another
-        // process releases a lease of `dblock acquire`, so here the grant removes them. With several
-        // slots it must not: a live waiter may still be asleep because it wants another slot.
+        // Dead waiters are normally removed at release. But a lease from `dblock acquire` is
+        // released by another process, so remove them at the grant instead. Not with several slots:
+        // a live waiter may still be asleep because it wants another slot.
         let is_only_slot = request.terms.slots == 1 && request.slot == 0;
         let is_by_hand = request.kind == Kind::Acquire && is_only_slot;
         let overtaken = self.ahead.clone();
@@ -336,7 +336,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let overtaken = match end {
-            // A lease that is given back at once has left the overtaken waiters no time to wake.
+            // A dropped lease was held too briefly for the overtaken waiters to wake up.
             End::Dropped => Vec::new(),
             End::Finished { .. } => std::mem::take(&mut self.ahead),
         };
@@ -433,11 +433,12 @@ impl<C: KvBackend> Waiters for KvStore<C> {
         })?;
         let place = Place::of(waiter, &snapshot.waiters());
         let longest = announced.min(longest_sleep(&snapshot, waiter));
-        // A release before this waiter joined the queue has woken nobody.
+        // Do not sleep if a slot has changed: a release just before this waiter joined the queue
+        // did not wake it.
         let rows = snapshot.rows();
         let stays =
             |(slot, old): (u16, Row)| rows.get(&slot).is_some_and(|new| new.phase == old.phase);
-        // To a server, a limit of zero milliseconds may mean forever.
+        // A server may treat a timeout of 0 ms as infinite.
         if before.rows().into_iter().all(stays) && to_millis(limit) > 0 {
             // A server that can replay changes starts at the caller's last read.
             snapshot.revision = before.revision.or(snapshot.revision);

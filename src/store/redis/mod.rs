@@ -4,8 +4,8 @@
 //! the cells of a key and changes them. [`crate::store::kv`] builds the locks on that.
 //!
 //! Redis may lose confirmed writes. The script stores the server's identity beside the data. If the
-//! identity changes, it grants nothing until every lease that may be lost has expired. Meanwhile
-//! holders restore their leases when they renew them.
+//! identity changes, the script grants nothing until every lease that may be lost has expired.
+//! Meanwhile holders restore their leases when they renew them.
 //!
 //! | file | contents |
 //! |---|---|

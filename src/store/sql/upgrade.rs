@@ -56,8 +56,8 @@ pub(crate) fn incomplete(additions: &[Addition], remedy: String) -> Option<Findi
     Some(Finding::warning(CHECK, seen, why, remedy))
 }
 
-/// Returns the remedy on a server. `preamble` has the statements that an administrator's session
-/// needs first.
+/// Returns the advice on how to upgrade the tables on a database server. `preamble` has the
+/// statements that an administrator must run first.
 pub(crate) fn for_administrator(preamble: &[String], additions: &[Addition]) -> String {
     let statements = preamble
         .iter()

@@ -89,7 +89,7 @@ impl Player<'_> {
             .grace
             .map(|grace| format!("--grace {}", length_word(grace.as_millis() as i64)));
         let (every, grace, command) = (&line.every, grace.unwrap_or_default(), &start.command);
-        // The lease outlasts a short outage. The scenarios have those that stop a job.
+        // The TTL outlasts a short outage. Outages that stop a job are covered by the scenarios.
         let words = words(&format!(
             "dblock run --key k --ttl 5m --every '{every}' {grace} -- {command}"
         ));
