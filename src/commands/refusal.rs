@@ -236,20 +236,17 @@ impl Refused {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
                 _ if self.is_repeated => console.waiting(&line),
-                RefusalKind::Busy
-                | RefusalKind::Overtaken
-                | RefusalKind::OutOfTries {
-                    notifies_cron: true,
-                } => console.refusal(&ErrorMessage::new(reason, &self.advice)),
+                RefusalKind::OutOfTries {
+                    notifies_cron: false,
+                } if console.mailed => console.waiting(&line),
+                RefusalKind::Busy | RefusalKind::Overtaken | RefusalKind::OutOfTries { .. } => {
+                    console.refusal(&ErrorMessage::new(reason, &self.advice))
+                }
                 RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
                 RefusalKind::Error | RefusalKind::ErrorAfterHook => {
                     console.error(&ErrorMessage::from_line(&line))
                 }
-                RefusalKind::Served
-                | RefusalKind::Excused
-                | RefusalKind::OutOfTries {
-                    notifies_cron: false,
-                } => console.waiting(&line),
+                RefusalKind::Served | RefusalKind::Excused => console.waiting(&line),
             }
         }
         self.exit

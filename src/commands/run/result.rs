@@ -122,7 +122,7 @@ impl RunResult {
             (Outcome::Ended(_), _) => console.advise(reason),
             // Only "command not found" gets a hint here: other launch errors state their cause.
             (Outcome::NotStarted(_), None) if reason.starts_with("command not found") => {
-                let hint = "check its name, or give its full path";
+                let hint = "check its name and its path";
                 console.error(&ErrorMessage::from_line(reason).or_hint(hint.to_owned()));
             }
             (Outcome::NotStarted(_), None) => console.error(&ErrorMessage::from_line(reason)),

@@ -3,6 +3,13 @@
 use crate::support::pty::{DASH, Terminal};
 use crate::support::store::TestStore;
 
+fn assert_fits_with_hint(screen: &str) {
+    let (_, message) = screen.rsplit_once("dblock: ").expect(screen);
+    let message = format!("dblock: {message}");
+    assert!(message.contains("\nhint: "), "{screen}");
+    assert!(message.lines().all(|line| line.len() <= 80), "{screen}");
+}
+
 #[test]
 fn an_error_fits_the_terminal_and_has_its_advice_on_another_line() {
     let store = TestStore::on_server();
@@ -23,11 +30,16 @@ fn an_error_fits_the_terminal_and_has_its_advice_on_another_line() {
         "dblock run --key k --ttl 9s --pass-credentials -- \
          sh -c 'dblock force-release k --now --yes >/dev/null 2>&1; sleep 60'",
     ] {
-        let screen = terminal.command(command);
-        let (_, message) = screen.rsplit_once("dblock: ").expect(&screen);
-        let message = format!("dblock: {message}");
-        assert!(message.contains("\nhint: "), "{screen}");
-        assert!(message.lines().all(|line| line.len() <= 80), "{screen}");
+        assert_fits_with_hint(&terminal.command(command));
         store.shell(command).run().one_line(&[]);
     }
+}
+
+#[test]
+fn a_job_that_may_not_start_again_is_refused_like_a_busy_key() {
+    let store = TestStore::on_server();
+    let command =
+        "dblock run --key invoices --every '0 0 1 6 *' --grace 366d --at-most-once -- false";
+    store.shell(command).run().code(1);
+    assert_fits_with_hint(&Terminal::with(&store, DASH).command(command));
 }

@@ -96,7 +96,7 @@ fn durability(facts: &ServerFacts) -> Finding {
         delays_writes && !is_galera(&facts.values),
         "a server crash loses the last commits: a lock can be granted again while the first job \
          runs",
-        "set innodb_flush_log_at_trx_commit=1, and sync_binlog=1 with a binary log",
+        "set innodb_flush_log_at_trx_commit=1; with a binary log, sync_binlog=1",
     )
 }
 
