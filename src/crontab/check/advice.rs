@@ -81,7 +81,7 @@ fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
     let is_stray = |job: &&JobLine<'_>| job.is_directive_stray && Locked::of(job).is_some();
     table.jobs.iter().filter(is_stray).filter_map(|job| {
         let text = "this comment is above a commented-out entry, so it changes no locked entry \
-                    below that; remove it, or move it down to its job";
+                    below that; if it is meant for the next job, move it down";
         Some(LineNote::new(job.directive_line?, text))
     })
 }
