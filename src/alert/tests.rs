@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
+use anyhow::Error;
+
 use super::memory::Causes;
 use super::sent::Sent;
 use super::update::follow_incident;
 use super::*;
 use crate::health::tests::overview_of;
-use crate::lock::Key;
+use crate::lock::rules::Rows;
+use crate::lock::{Key, Now};
 use crate::records::LedgerEntry;
-use crate::system::moment::StoreTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// One key, and what was sent about it to one recipient.
 #[derive(Default)]
@@ -316,4 +319,60 @@ fn a_stuck_run_has_not_recovered_while_it_is_being_stopped() {
     let mut recipient = Recipient::default();
     assert_eq!(recipient.after(5, STUCK), "STUCK Critical");
     assert_eq!(recipient.after(5, "daily, ok 9h, revoked 5h"), "");
+}
+
+#[test]
+fn a_long_grace_hides_no_failure_under_at_most_once() {
+    let sent = |events| Recipient::default().after(5, events);
+    assert_eq!(sent("cron, grace 2d, ok 29h, failed 5h"), "");
+    assert_eq!(
+        sent("cron, grace 2d, at-most-once, ok 29h, failed 5h"),
+        "FAILING Critical"
+    );
+}
+
+/// A host whose store answers, but may refuse writes.
+#[derive(Default)]
+struct Host {
+    is_read_only: bool,
+    has_sent_store_up: bool,
+}
+
+impl Effects for Host {
+    fn deliver(&mut self, report: &Report<'_>) -> Result<(), Error> {
+        self.has_sent_store_up |= matches!(report, Report::Changes(Some(_), _));
+        Ok(())
+    }
+
+    fn amend(&mut self, _: &Key, _: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
+        anyhow::ensure!(!self.is_read_only, "the store is read-only");
+        Ok(())
+    }
+
+    fn save_memory(&mut self, _: &HostMemory) -> bool {
+        true
+    }
+
+    fn set_outage_mark(&mut self, _: Option<HostTime>) {}
+}
+
+#[test]
+fn only_a_write_ends_an_outage() {
+    for is_read_only in [true, false] {
+        let key = Key::from_store("recipient".into());
+        let mut round = Round::new(key, HostMemory::default(), Some(HostTime::EPOCH));
+        let overview = overview_of(&[]);
+        let reading = Reading::Keys {
+            overview: &overview,
+            stored: StoredLedger::of(&[Rows::new()], StoreTime::EPOCH),
+            in_use: &[],
+        };
+        let plan = round.plan(reading, HostTime::EPOCH);
+        let mut host = Host {
+            is_read_only,
+            ..Host::default()
+        };
+        assert_eq!(round.carry_out(&plan, &mut host).is_err(), is_read_only);
+        assert_eq!(host.has_sent_store_up, !is_read_only);
+    }
 }

@@ -67,6 +67,7 @@ fn waiter(key: &str) -> Waiter {
 /// with a failure, and one that is `restarted` with 0. A `frozen` one began before all others.
 /// `daily` and `cron` give the later ones a schedule, `unnoted`
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
+/// `grace` and `at-most-once` are options of the later ones, and `skewed` is two starts, one by a fast clock.
 pub(crate) fn overview_of(scenarios: &[(&str, &str)]) -> Overview {
     let mut overview = Overview {
         now: HostTime::from_unix_millis(NOW),
@@ -84,6 +85,7 @@ pub(crate) fn overview_of(scenarios: &[(&str, &str)]) -> Overview {
 fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
     let key = Key::from_store(name.into());
     let mut every = None;
+    let (mut grace, mut at_most_once) = (None, false);
     let mut noted = Rows::new();
     let mut entries = Vec::new();
     let mut contexts = HashMap::<_, RunContext>::new();
@@ -97,6 +99,19 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
             "daily" => every = Some(Every::Interval(seconds(86_400))),
             "cron" => every = "CRON_TZ=UTC 0 2 * * *".parse().ok().map(Every::Calendar),
             "unnoted" => every = None,
+            "grace" => grace = Some(age),
+            "at-most-once" => at_most_once = true,
+            "skewed" => {
+                for started in [ago(age), ago(age) + 3 * 3_600_000] {
+                    let call = CheckIn {
+                        key: key.clone(),
+                        due: Due::new(every.clone().expect("a schedule"), started),
+                        waited: Duration::ZERO,
+                        stage: Stage::Arriving,
+                    };
+                    call.apply(&mut noted, now(ago(age)));
+                }
+            }
             "resolved" => {
                 schedule::resolve(&mut noted, "ann", "by hand", now(ago(age))).expect("no run")
             }
@@ -166,7 +181,8 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                 entry.ended_at = Some(ago(age));
                 if let Some(every) = every.clone() {
                     let mut due = Due::new(every, ago(age));
-                    if run == "stopped" {
+                    (due.policy.grace, due.policy.at_most_once) = (grace, at_most_once);
+                    if run == "stopped" || at_most_once {
                         let call = CheckIn {
                             key: key.clone(),
                             due: due.clone(),
@@ -174,6 +190,8 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                             stage: Stage::Granted(entry.grant.token),
                         };
                         call.apply(&mut noted, now(ago(age)));
+                    }
+                    if run == "stopped" {
                         due.end_cause = JobEndCause::Interrupted;
                     }
                     schedule::note_run(&mut noted, &entry, &due, now(ago(age)));
@@ -345,6 +363,16 @@ fn only_the_results_of_the_job_itself_are_critical() {
             "{scenario}"
         );
     }
+}
+
+#[test]
+fn a_mismatch_hides_no_failed_run() {
+    let kind = |scenario| diagnosis_of(scenario).expect(scenario).kind;
+    assert_eq!(kind("cron, ok 29h, skewed 6h"), DiagnosisKind::Mismatch);
+    assert_eq!(
+        kind("cron, ok 29h, skewed 6h, failed 5h"),
+        DiagnosisKind::Failing
+    );
 }
 
 /// The alarm goes by the diagnoses.
