@@ -421,6 +421,8 @@ fn a_script_starts_itself_under_its_lock_whoever_calls_it() {
         under("deploy"),
         under("migrate"),
         under("migrate") + &under("deploy"),
+        // The variables of a run that has ended.
+        format!("eval \"$({}sh -c 'export -p')\"; ", under("migrate")),
     ] {
         let script = host.call(&format!("{caller}migrate.sh")).run();
         script.code(0).stdout("migrate\n").quiet();
@@ -428,7 +430,7 @@ fn a_script_starts_itself_under_its_lock_whoever_calls_it() {
     }
     assert_eq!(
         host.calls(),
-        "step-one.sh \nstep-two.sh \nstep-three.sh \n".repeat(5)
+        "step-one.sh \nstep-two.sh \nstep-three.sh \n".repeat(6)
     );
 }
 
