@@ -11,7 +11,11 @@ use crate::system::clock;
 impl ReconnectingClient {
     /// Sends a packet, which may take `longer` than the limit of a call.
     pub(super) fn run(&mut self, statements: &[String], longer: Duration) -> Exchange {
-        if self.database.server.address.count() == 1 {
+        if self.dialer.peek_deadline.is_some() {
+            // The read between two renewals decides nothing, so a replica may answer it. Leaving the
+            // server would cost a login, even if it is writable again by the next renewal.
+            self.run_unchecked(statements, longer)
+        } else if self.database.server.address.count() == 1 {
             self.run_on_only_host(statements, longer)
         } else {
             self.run_on_primary(statements, longer)

@@ -135,6 +135,21 @@ fn an_administrator_still_locks_and_waits_on_a_lone_read_only_server() {
     assert!(logins_a_second < 30, "a busy loop: {logins_a_second}");
 }
 
+#[test]
+fn slow_the_read_between_renewals_stays_on_a_server_that_has_become_read_only() {
+    let server = Server::start_with(&[]);
+    let store = TestStore::on(&server);
+    let url = Account::Administrator.url(store.database(), &server.host());
+    let run = store.run("k").env("DBLOCK_URL", &url).args(["--ttl", "5m"]);
+    let holder = run.hold("exec sleep 200");
+    server.execute("SET GLOBAL read_only = 1");
+    // The first renewal would come after 90 s at the earliest.
+    let release = store.shell("dblock force-release k --yes");
+    let released = release.env("DBLOCK_URL", &url).run().code(0);
+    holder.wait().code(76).one_line(&["revoked"]);
+    released.took_at_most(Duration::from_secs(15));
+}
+
 /// An HAProxy that leads new connections to one server, and leaves open ones alone.
 struct Haproxy {
     _daemon: Daemon,
