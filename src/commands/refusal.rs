@@ -239,7 +239,8 @@ impl Refused {
                 RefusalKind::OutOfTries {
                     notifies_cron: false,
                 } if console.mailed => console.waiting(&line),
-                RefusalKind::Busy | RefusalKind::Overtaken | RefusalKind::OutOfTries { .. } => {
+                RefusalKind::OutOfTries { .. } => console.refusal(&ErrorMessage::from_line(&line)),
+                RefusalKind::Busy | RefusalKind::Overtaken => {
                     console.refusal(&ErrorMessage::new(reason, &self.advice))
                 }
                 RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
