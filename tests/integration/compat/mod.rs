@@ -177,3 +177,7 @@ mod beside_31c9890 {
 mod beside_a4cf7975 {
     beside_with_every_feature!("a4cf7975");
 }
+
+mod beside_f4ce1d65 {
+    beside_with_every_feature!("f4ce1d65");
+}

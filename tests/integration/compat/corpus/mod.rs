@@ -28,8 +28,8 @@ use allowed::Allowed;
 use case::Case;
 use trial::Trial;
 
-const RELEASES: [&str; 7] = [
-    "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890", "a4cf7975",
+const RELEASES: [&str; 8] = [
+    "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890", "a4cf7975", "f4ce1d65",
 ];
 
 /// More than there are processors, because many cases wait for time to pass.
