@@ -11,11 +11,17 @@ jobs:
     permissions:
       contents: read
 
+  long:
+    uses: ./.github/workflows/long.yml
+    permissions:
+      contents: read
+
   libraries:
     uses: ./.github/workflows/libraries.yml
     permissions:
       contents: read
 
+  # No cache: what is published has to come from the sources alone.
   build:
     strategy:
       matrix:
@@ -46,7 +52,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [test, libraries, build]
+    needs: [test, long, libraries, build]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -1,10 +1,16 @@
-# Runs the tests on x86-64 and arm64. Tags get here through the release workflow.
+# Runs the checks for a merge on x86-64 and arm64. The workflow `long` calls it with other commands,
+# and tags get here through the release workflow.
 name: test
 on:
   push:
     branches: ["**"]
   pull_request:
   workflow_call:
+    inputs:
+      long:
+        description: Whether to run the nightly tests, and not those for a merge
+        type: boolean
+        default: false
 permissions:
   contents: read
 
@@ -15,12 +21,12 @@ jobs:
       matrix:
         include:
           - runner: ubuntu-24.04
-            command: .ci/run
+            command: ${{ inputs.long && 'tests/long' || '.ci/run' }}
           # The lints need to run only once, and tests/matrix starts MySQL only on x86-64.
           - runner: ubuntu-24.04-arm
-            command: tests/run && tests/run --repetitions
+            command: ${{ inputs.long && 'tests/run --long' || 'tests/run && tests/run --merge' }}
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     # The tests take their servers from Debian. As the runner's own user, they would skip
     # everything that mounts, switches users or creates namespaces.
     container:
@@ -34,6 +40,14 @@ jobs:
           # The compatibility tests need earlier commits.
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          # The libraries are what can be reused. Cargo builds dblock again after each checkout.
+          path: |
+            /usr/local/cargo/registry
+            target/debug
+            target/cargo-deny
+          key: ${{ inputs.long && 'long' || 'merge' }}-${{ runner.arch }}-${{ hashFiles('Cargo.*', '.ci/deny', '.github/workflows/test.yml') }}
       - run: |
           # The workspace belongs to the runner's user, not to root.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -15,7 +15,7 @@ use crate::support::ports::free_port;
 use crate::support::proxy::Proxy;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, on_one_store};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, on_one_store, sample};
 
 on_one_store!(
     death_by_a_signal_is_passed_on,
@@ -24,9 +24,10 @@ on_one_store!(
 );
 
 #[test]
-fn each_of_the_256_statuses_is_passed_on() {
+fn sampled_each_of_the_256_statuses_is_passed_on() {
     let store = TestStore::embedded();
-    for status in 0..=255 {
+    // From the top, so that the sample has 79 and 127, which are also dblock's own.
+    for status in sample((0..=255).rev()) {
         store
             .run("k")
             .job(&format!("exit {status}"))

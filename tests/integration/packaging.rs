@@ -80,6 +80,14 @@ fn the_example_of_a_service_is_a_valid_command() {
 }
 
 #[test]
+fn a_release_needs_the_tests_for_a_merge_and_the_nightly_ones() {
+    let workflow = read(".github/workflows/release.yml");
+    let (_, publish) = workflow.split_once("\n  publish:").expect("the job");
+    assert!(publish.trim_start().starts_with("needs: [test, long, "));
+    assert!(read(".github/workflows/long.yml").contains("schedule:"));
+}
+
+#[test]
 fn the_token_of_a_release_goes_to_a_registry_only_on_request() {
     let workflow = read(".github/workflows/release.yml");
     let (_, image) = workflow.split_once("\n  image:").expect("the job");

@@ -39,7 +39,7 @@ use self::scenario::Scenario;
 use self::tally::Tally;
 use super::setting;
 
-/// How many seeds `tests/run --repetitions` tries. `tests/run` tries the first of them.
+/// How many seeds are tried, unless `tests/simulate` asks for more.
 const SAMPLE: u64 = 160;
 /// A story takes about as long as this many scenarios.
 const SEEDS_PER_STORY: u64 = 8;

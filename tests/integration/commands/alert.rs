@@ -7,6 +7,7 @@ use nix::sys::signal::Signal::SIGKILL;
 
 use crate::support::dblock::Output;
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock};
+use crate::support::outcome::status;
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
@@ -220,7 +221,16 @@ fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
             retire("FAILING");
         }
     }
-    fleet.dblock("acquire --key $K --ttl 2s").code(0);
+    if has_history {
+        fleet.dblock("acquire --key $K --ttl 1h").code(0);
+        fleet.store.expire(&fleet.key);
+    } else {
+        // These servers end a lease by themselves. A grant that comes too late is tried again.
+        wait::until("a short lease", || {
+            let acquired = fleet.dblock("acquire --key $K --ttl 2s");
+            wait::check(status(&acquired) == 0, acquired.stderr)
+        });
+    }
     retire("HOST DIED");
 }
 

@@ -22,7 +22,7 @@ on_one_store!(
     inside_a_job_no_options_and_no_store_are_needed,
     fails_if_too_little_time_is_left,
     fails_before_a_lost_job_gets_term,
-    fails_when_dblock_is_stopped_beyond_the_lease,
+    timing_fails_when_dblock_is_stopped_beyond_the_lease,
     fails_when_dblock_is_killed,
     fails_after_the_run,
 );
@@ -133,7 +133,7 @@ fn fails_before_a_lost_job_gets_term(store: &TestStore) {
         .says(&["\"k\" was lost, and its job is being stopped"]);
 }
 
-fn fails_when_dblock_is_stopped_beyond_the_lease(store: &TestStore) {
+fn timing_fails_when_dblock_is_stopped_beyond_the_lease(store: &TestStore) {
     let mut running = shown(store, "2s", "sleep 60").start();
     let held = running.lines(3).remove(1);
     let job = running.job();
@@ -364,7 +364,7 @@ fn documented_python_reader_works() {
 }
 
 #[test]
-fn the_time_of_day_changes_no_answer() {
+fn timing_the_time_of_day_changes_no_answer() {
     const A_YEAR_MS: i64 = 366 * 86_400_000;
     let clock = FalseClock::new();
     let store = TestStore::embedded();

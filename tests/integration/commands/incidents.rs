@@ -10,7 +10,6 @@ use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::wait;
 
 const QUARTERLY: &str = "--every '*/15 * * * *'";
 const NOTHING: [&str; 0] = [];
@@ -468,14 +467,10 @@ fn a_run_that_hangs_after_an_outage_is_not_excused_for_ever() {
 fn a_restored_lease_is_not_reported_as_a_dead_host() {
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
-    site.0.dblock("acquire --key plain --ttl 1s").code(0);
-    wait::until("the lease to expire", || {
-        let status = site.0.dblock("status plain");
-        wait::check(
-            status.text().contains("HOST DIED"),
-            status.text().to_owned(),
-        )
-    });
+    site.0.dblock("acquire --key plain --ttl 1h").code(0);
+    site.0.store.expire("plain");
+    let status = site.0.dblock("status plain");
+    assert!(status.text().contains("HOST DIED"), "{status:?}");
     site.dump();
     site.0.dblock("retire plain").code(0);
     site.run("01-05 02:00", NIGHTLY);

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::support::dblock::{Dblock, Output};
 use crate::support::store::TestStore;
-use crate::support::wait;
+use crate::support::{sample, wait};
 
 const KEYS: [&str; 10] = [
     "plain",
@@ -31,7 +31,7 @@ struct AwkwardJob {
 impl AwkwardJob {
     fn each(test: impl Fn(&Self)) {
         for shell in ["bash", "dash", "zsh", "fish"] {
-            for key in KEYS {
+            for key in sample(KEYS) {
                 let store = TestStore::embedded();
                 fs::create_dir(store.file("job's  home")).expect("a directory");
                 test(&Self { store, key, shell });
@@ -63,7 +63,7 @@ impl AwkwardJob {
 }
 
 #[test]
-fn suggestion_unblocks_its_key() {
+fn sampled_suggestion_unblocks_its_key() {
     AwkwardJob::each(|job| {
         job.dblock("block", &[]).code(0);
         job.paste("to end it");
@@ -72,7 +72,7 @@ fn suggestion_unblocks_its_key() {
 }
 
 #[test]
-fn suggestion_runs_the_job_again_in_its_directory() {
+fn sampled_suggestion_runs_the_job_again_in_its_directory() {
     AwkwardJob::each(|job| {
         let names = ["=ls", "a*", "%self", r"b\\c\'\"];
         job.dblock("run", &[&["--every=1h", "cat"], &names[..]].concat())

@@ -179,7 +179,7 @@ fn agree(oracle: &Oracle, files: u32) {
 }
 
 #[test]
-fn they_are_read_as_mariadbs_clients_read_them() {
+fn slow_they_are_read_as_mariadbs_clients_read_them() {
     agree(&Oracle::mariadb(), 1000);
 }
 

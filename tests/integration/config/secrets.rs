@@ -55,7 +55,7 @@ const SHOW_EVERYTHING: &str = "
 #[track_caller]
 fn assert_nothing_shows_the_secret(store: &TestStore<'_>, keys: &[String]) {
     let show = store.shell(&format!("exec 2>&1; {SHOW_EVERYTHING}"));
-    let shown = show.env("KEYS", keys.join(" ")).run().code(0);
+    let shown = show.env("KEYS", keys.join(" ")).run_long().code(0);
     let is_wrong = |line: &&str| line.contains(SECRET) || line.ends_with("--help'");
     let leaks = Vec::from_iter(shown.text().lines().filter(is_wrong));
     assert!(leaks.is_empty(), "{leaks:#?}");

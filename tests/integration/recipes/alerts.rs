@@ -250,7 +250,7 @@ pub(super) fn promtool() -> Dblock {
 }
 
 #[test]
-fn prometheus() {
+fn slow_prometheus() {
     let host = Host::new(&[]);
     let file = host.store.file("dblock.prom");
     let usual = "/var/lib/prometheus/node-exporter/dblock.prom";

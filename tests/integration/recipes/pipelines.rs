@@ -119,7 +119,7 @@ fn next_migration_waits_for_the_statement_of_a_killed_one() {
         "SELECT pg_advisory_lock(2)",
     )
     .expect("a file");
-    let line = line("A migration that").replace("dblock run", "exec dblock run --ttl 2s");
+    let line = line("A migration that").replace("dblock run", "exec dblock run --ttl 1h");
     let await_sessions = |expected: &[&str]| {
         wait::until("the sessions to wait", || {
             let locks = database.query(
@@ -134,6 +134,7 @@ fn next_migration_waits_for_the_statement_of_a_killed_one() {
     await_sessions(&["2"]);
     first.signal(SIGKILL);
     first.wait();
+    host.store.expire("migrate-");
     let second = host.call(&line).start();
     await_sessions(&["1", "2"]);
     drop(gate);

@@ -133,7 +133,7 @@ fn expectation(query: &str, alerts: &[(&str, &str)]) -> Value {
 }
 
 #[test]
-fn only_jobs_that_do_not_succeed_page_and_each_does_so_once() {
+fn slow_only_jobs_that_do_not_succeed_page_and_each_does_so_once() {
     let clock = FalseClock::new();
     let server = Server::start_under(&clock, "UTC");
     let fleet = Fleet::under(clock, TestStore::on(&server));

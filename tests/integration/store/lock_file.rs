@@ -270,7 +270,9 @@ fn a_failure_that_a_full_disk_keeps_out_of_the_history_is_reported() {
         Ok(run) => run.arg(&mounted).env("XDG_STATE_HOME", store.file("state")),
         Err(why) => return skipped(&why),
     };
-    run.run().code(0).one_line(&["no space for its history"]);
+    run.run_long()
+        .code(0)
+        .one_line(&["no space for its history"]);
 }
 
 #[test]

@@ -186,6 +186,12 @@ impl Dblock {
     pub(crate) fn run(self) -> Output {
         self.start().wait()
     }
+
+    /// Does the same for a call that needs seconds of processor time.
+    #[track_caller]
+    pub(crate) fn run_long(self) -> Output {
+        self.start().wait_within(super::wait::LONG_LIMIT)
+    }
 }
 
 /// Returns a `PATH` that is the same on every machine and for every user.

@@ -41,9 +41,9 @@ pub(crate) const PASSWORD: &str = "s3cr3t-pw";
 /// The variable through which dblock gets it.
 pub(crate) const PASSWORD_VARIABLE: &str = "DBLOCK_PASSWORD";
 
-/// Returns the repetitions of a slow test that this run tries: every eighth in a plain `tests/run`,
-/// and otherwise all. The test's name must begin with `sampled_`, by which
-/// `tests/run --repetitions` finds it.
+/// Returns the repetitions of a slow test that this run tries: every eighth in `tests/run` and
+/// `.ci/run`, and otherwise all. The test's name must begin with `sampled_`, by which
+/// `tests/long` finds it.
 #[track_caller]
 pub(crate) fn sample<T>(repetitions: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
     let thread = std::thread::current();

@@ -301,6 +301,18 @@ impl<'server> TestStore<'server> {
         rows[0][0].parse().expect("a number")
     }
 
+    /// Ends the key's lease, as if its TTL had passed since the last renewal.
+    ///
+    /// A test that needs an expired lease takes a long one and calls this. A busy machine may not
+    /// grant a short lease in time.
+    #[track_caller]
+    pub(crate) fn expire(&self, key: &str) {
+        self.query(&format!(
+            "UPDATE dblock_lock SET expire_at = expire_at - ttl_ms \
+             WHERE lock_key = '{key}' AND slot = 0"
+        ));
+    }
+
     /// Waits until a dblock that was just started has reached this store.
     #[track_caller]
     pub(crate) fn wait_until_reached_by(&self, running: &Running) {

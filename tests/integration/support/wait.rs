@@ -11,6 +11,9 @@ use super::{TOO_SLOW, assert_promise};
 /// busy, and costs nothing when a test passes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 
+/// The limit for a call that needs seconds of processor time, such as a script with many commands.
+pub(crate) const LONG_LIMIT: Duration = Duration::from_secs(90);
+
 /// The polling interval grows with the wait, between these bounds. Many probes start a process or
 /// read all of /proc, and would take the processors from the other tests.
 const PAUSE_MIN: Duration = Duration::from_millis(5);

@@ -321,7 +321,7 @@ fn memory_grows_only_with_the_number_of_variables() {
     let text = String::from_iter(lines) + "@daily job\n";
     // A copy of the variables for each job would take 2 GB.
     let call = Dblock::shell("ulimit -d 200000 && exec dblock crontab -q");
-    let converted = call.stdin(&text).run().code(0);
+    let converted = call.stdin(&text).run_long().code(0);
     assert!(converted.text().ends_with(" -- job\n"));
 }
 

@@ -196,15 +196,11 @@ fn revocation_is_recorded_with_its_reason(store: &TestStore) {
     }
 }
 
-/// Abandons a lease, and waits until it has expired.
+/// Leaves an expired lease, as a host does that has died.
 fn crash(store: &TestStore<'_>, key: &str) {
-    let acquire = ["acquire", "--ttl", "1s", "--note", "a crash", "--key", key];
+    let acquire = ["acquire", "--ttl", "1h", "--note", "a crash", "--key", key];
     store.dblock().args(acquire).run().code(0);
-    wait::until("the lease to expire", || {
-        let status = store.dblock().args(["status", key]).run();
-        let text = status.text().to_owned();
-        wait::check(text.contains("expired"), text)
-    });
+    store.expire(key);
 }
 
 fn next_holder_records_an_expired_lease(store: &TestStore) {
@@ -691,23 +687,13 @@ fn locked_history_does_not_block_acquire() {
 fn failed_lists_every_lease_that_has_expired_without_a_record() {
     let store = TestStore::embedded();
     for number in 1..=7 {
-        let key = format!("job-{number}");
-        store
-            .dblock()
-            .args(["acquire", "--ttl", "1s", "--key", &key])
-            .run()
-            .code(0);
+        crash(&store, &format!("job-{number}"));
     }
-    wait::until("the leases to expire", || {
-        let list = store
-            .dblock()
-            .args(["history", "--since", "1h", "--failed"])
-            .run()
-            .code(0);
-        let is_whole =
-            list.text().starts_with("job-1: ") && list.text().matches("HOST DIED").count() == 7;
-        wait::check(is_whole, list.text().to_owned())
-    });
+
+    let failed = ["history", "--since", "1h", "--failed"];
+    let list = store.dblock().args(failed).run().code(0);
+    assert!(list.text().starts_with("job-1: "), "{list:?}");
+    assert_eq!(list.text().matches("HOST DIED").count(), 7, "{list:?}");
 }
 
 #[test]

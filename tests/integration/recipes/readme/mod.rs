@@ -47,11 +47,11 @@ fn each_line_works_as_written() {
     };
 
     let (commands, shown) = session(first_steps);
-    let hello = commands[0].replace("cargo run --release --", "dblock");
+    let hello = commands[0].replace("cargo run --", "dblock");
     call(&hello).run().code(0).stdout(shown);
 
     let (mut commands, shown) = session(first_host);
-    commands.retain(|command| !command.starts_with("sudo "));
+    commands.retain(|command| !command.starts_with("sudo ") && !command.starts_with("cargo "));
     let mut holder = call(&format!("set -e\n{}", commands.join("\n"))).start();
     holder.job();
     let (second_commands, refusal) = session(second_host);

@@ -14,6 +14,7 @@ use proptest::test_runner::{Config, TestRunner};
 use super::fixtures::StoreFixture;
 use super::helpers::{key, request};
 use super::rules::{SHARED, SHARED_SLOT};
+use crate::support::sample;
 
 /// All durations are multiples of this one, so that the test's own running time changes no result.
 const UNIT: Duration = Duration::from_secs(1000);
@@ -211,9 +212,10 @@ impl Twins<'_> {
     }
 }
 
-pub(super) fn random_call_sequences_follow_the_rules(fixture: &dyn StoreFixture) {
+pub(super) fn sampled_random_call_sequences_follow_the_rules(fixture: &dyn StoreFixture) {
+    let cases = sample(0..64).count();
     let config = Config {
-        cases: 64,
+        cases: u32::try_from(cases).expect("a small number"),
         failure_persistence: None,
         ..Config::default()
     };

@@ -387,7 +387,7 @@ pub(super) fn renewal_restarts_the_ttl(fixture: &dyn StoreFixture) {
     }
 }
 
-pub(super) fn renewed_lease_outlives_its_first_expiry(fixture: &dyn StoreFixture) {
+pub(super) fn timing_renewed_lease_outlives_its_first_expiry(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let sent = clock::now();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));

@@ -20,7 +20,7 @@ use fixtures::redis::{OnQuorum, OnRedis};
 use fixtures::sqlite::InFile;
 use fixtures::zookeeper::OnZooKeeper;
 pub(super) use helpers::request;
-use histories::random_call_sequences_follow_the_rules;
+use histories::sampled_random_call_sequences_follow_the_rules;
 use history::*;
 use leases::*;
 use rules::*;
@@ -71,7 +71,7 @@ macro_rules! contract {
                 mismatched_grant_changes_nothing,
                 former_holder_cannot_affect_the_successor,
                 renewal_restarts_the_ttl,
-                renewed_lease_outlives_its_first_expiry,
+                timing_renewed_lease_outlives_its_first_expiry,
                 a_removed_lease_is_lost,
                 an_expired_lease_is_revived_only_where_that_is_allowed,
                 a_second_release_finds_nothing,
@@ -111,7 +111,7 @@ macro_rules! contract {
                 revoked_lease_expires_and_is_taken_over,
                 only_a_lease_that_is_held_is_revoked,
                 a_schedule_keeps_the_last_success,
-                random_call_sequences_follow_the_rules,
+                sampled_random_call_sequences_follow_the_rules,
             }
             tests! { $when, $setup::bare:
                 init_may_be_called_by_many_at_once,

@@ -490,30 +490,22 @@ pub(super) fn a_crashed_run_has_not_succeeded(fixture: &dyn StoreFixture) {
 }
 
 pub(super) fn delay_keeps_an_expired_slot_closed(fixture: &dyn StoreFixture) {
-    const DELAY: Duration = Duration::from_millis(700);
+    const A_MINUTE: Duration = Duration::from_secs(60);
     let mut store = fixture.open();
-    let sent = clock::now();
-    let held = acquire(
-        store.as_mut(),
-        &under(lock_delay(DELAY), request("k", seconds(1))),
-    );
-    let closing = wait::until("the lease to expire", || {
-        let row = only(rows(store.as_mut(), "k"));
-        match row.state {
-            State::Held => Err(format!("{row:?}")),
-            _ => Ok(row),
-        }
-    });
+    let delayed = under(lock_delay(AN_HOUR), request("k", long()));
+    let held = acquire(store.as_mut(), &delayed);
+
+    fixture.pass("k", long().get() + A_MINUTE);
+    let closing = only(rows(store.as_mut(), "k"));
     assert_eq!(closing.state, State::Closing, "{closing:?}");
-    assert!(closing.remaining <= DELAY, "{closing:?}");
-    let next = await_grant(
-        store.as_mut(),
-        || request("k", long()),
-        &held,
-        &[State::Closing],
-    );
-    let passed = clock::now() - sent + ROUNDING;
-    assert!(passed >= seconds(1).get() + DELAY, "after {passed:?}");
+    assert!(closing.remaining <= AN_HOUR - A_MINUTE, "{closing:?}");
+
+    fixture.pass("k", AN_HOUR - 2 * A_MINUTE);
+    let closing = only(busy(store.as_mut(), &request("k", long())));
+    assert_eq!((&closing.grant, closing.state), (&held, State::Closing));
+
+    fixture.pass("k", A_MINUTE);
+    let next = acquire(store.as_mut(), &request("k", long()));
     assert_promise!(next.token > held.token, "a token does not rise");
 }
 
@@ -740,8 +732,9 @@ pub(super) fn revoked_lease_does_not_keep_its_slot_closed(fixture: &dyn StoreFix
 
 pub(super) fn revoked_lease_expires_and_is_taken_over(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
-    let grant = acquire(store.as_mut(), &request("k", seconds(1)));
+    let grant = acquire(store.as_mut(), &request("k", long()));
     assert!(store.revoke(&grant, &revocation()).expect("an answer"));
+    fixture.pass("k", long().get());
     let row = await_expiry(store.as_mut(), "k");
     assert_eq!(row.state, State::Expired);
     for revive in [Revive::Refused, Revive::Allowed] {
