@@ -21,9 +21,9 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let console = session.console;
     let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
     let unreported_gap = unreported_gap(&mut session, key)?;
-    session.ask(|store| store.amend(key, &Repeats::retire))?;
+    session.write(|store, _| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
-    let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
+    let was_known = session.write(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
     let connected = session.store()?.take_connected();
     if let Some(advice) = connected.and_then(|connected| connected.advice) {
         console.warn(&format_args!("warning: {advice}"));

@@ -27,6 +27,8 @@ pub(super) struct Session {
     pub(super) replica_warning: Option<String>,
     /// Whether the command redraws the screen, and so has to show `replica_warning` itself.
     pub(super) redraws: bool,
+    /// Whether the user has been warned of a write that the replicas have not confirmed.
+    has_unconfirmed_write: bool,
     settings: Option<Arc<Settings>>,
     store: Option<OpenStore>,
 }
@@ -88,6 +90,7 @@ impl Session {
             replica_reads: ReplicaReads::Never,
             replica_warning: None,
             redraws: false,
+            has_unconfirmed_write: false,
             settings: None,
             store: None,
         }
@@ -182,6 +185,28 @@ impl Session {
         Ok(answer?)
     }
 
+    /// Like `ask_again`, for a write that later starts rely on, such as a block. It is repeated until
+    /// the replicas confirm it. If they never do, the command goes on with a warning.
+    pub(super) fn write<T>(
+        &mut self,
+        call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
+    ) -> Result<T, Error> {
+        // `block --match` must not wait for a missing replica once for each key.
+        if self.has_unconfirmed_write {
+            return self.ask_again(call);
+        }
+
+        let OpenStore { store, retry_limit } = self.opened()?;
+        let written = retry::write(&mut **store, *retry_limit, call)?;
+        if let Some(why) = written.unconfirmed {
+            self.has_unconfirmed_write = true;
+            self.console.warn(&format_args!(
+                "warning: a failover may undo this command: {why}"
+            ));
+        }
+        Ok(written.answer)
+    }
+
     /// Tells a person when the answers begin to come from a replica.
     pub(super) fn warn_of_replica(&mut self) {
         if self.replica_reads == ReplicaReads::EvenInOutage
@@ -250,14 +275,7 @@ impl Session {
         end: End,
         entry: Option<&Entry>,
     ) -> Result<Released, Error> {
-        let OpenStore { store, retry_limit } = self.opened()?;
-        Ok(retry::give_back(
-            &mut **store,
-            grant,
-            end,
-            entry,
-            *retry_limit,
-        )?)
+        self.write(|store, doubtful| retry::attempt_release(store, grant, end, entry, doubtful))
     }
 }
 

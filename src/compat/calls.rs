@@ -111,6 +111,7 @@ impl Reply {
             call::Reply::Waited(result) => Self::Waited(result),
             call::Reply::Renewed(result) => Self::Renewed(result),
             call::Reply::Released(result) => Self::Released(result),
+            call::Reply::Unconfirmed(released, _) => Self::Released(Ok(released)),
             call::Reply::Recorded(result) => Self::Recorded(result),
             call::Reply::Skipped(result) => Self::Skipped(result),
             call::Reply::Forgot(result) => Self::Forgot(result),

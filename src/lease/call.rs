@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
 use crate::records::{Condition, Mark, MarkCheck};
-use crate::schedule::{self, CheckIn, Due, ScheduleState};
+use crate::schedule::{self, CheckIn, Due, ScheduleState, Stage};
 use crate::store::{
     self, Acquired, Connected, End, Released, Renewed, Revive, RunContext, Store, StoreError,
     Waited,
@@ -71,6 +71,8 @@ pub(crate) enum Reply {
     Peeked { seems_lost: bool },
     /// To [`Call::Release`], [`Call::FinishScheduled`] and [`Call::FinishOnce`].
     Released(Result<Released>),
+    /// To the same calls, if the store has made the change but its replicas have not confirmed it.
+    Unconfirmed(Released, StoreError),
     /// To [`Call::Record`], [`Call::KeepOutput`] and [`Call::KeepContext`].
     Recorded(Result<()>),
     /// To [`Call::Skip`].
@@ -100,8 +102,8 @@ impl Call {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
             Self::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
-            Self::CheckIn(start) => Reply::CheckedIn(store.check_in(&start).map(Box::new)),
-            Self::CheckMark(check) => Reply::MarkChecked(check_mark(store, &check)),
+            Self::CheckIn(start) => Reply::CheckedIn(check_in(store, &start)),
+            Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
             Self::Peek(grant, deadline) => {
                 let is_intact = |row: &Holder| row.grant == grant && row.revocation.is_none();
@@ -109,13 +111,21 @@ impl Call {
                 let seems_lost = rows.is_some_and(|rows| !rows.iter().any(is_intact));
                 Reply::Peeked { seems_lost }
             }
+            Self::Release(grant, End::Dropped, entry) => {
+                Reply::Released(release(store, &grant, End::Dropped, entry.as_deref()))
+            }
             Self::Release(grant, end, entry) => {
-                Reply::Released(release(store, &grant, end, entry.as_deref()))
+                let answer = release(store, &grant, end, entry.as_deref());
+                confirm_end(store, answer)
             }
             Self::FinishScheduled(due, end, entry, context) => {
-                Reply::Released(finish_scheduled(store, &due, end, &entry, &context))
+                let answer = finish_scheduled(store, &due, end, &entry, &context);
+                confirm_end(store, answer)
             }
-            Self::FinishOnce(entry) => Reply::Released(finish_once(store, &entry)),
+            Self::FinishOnce(entry) => {
+                let answer = finish_once(store, &entry);
+                confirm_end(store, answer)
+            }
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
             Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),
             Self::KeepContext(grant, context) => {
@@ -129,6 +139,41 @@ impl Call {
                 Reply::Forgot(Ok(()))
             }
         }
+    }
+}
+
+/// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could
+/// start the job again after a failover.
+fn check_in(store: &mut dyn Store, start: &CheckIn) -> Result<Box<ScheduleState>> {
+    let state = store.check_in(start)?;
+
+    let has_lease = matches!(start.stage, Stage::Granted(_));
+    let answer = state.answer.as_ref();
+    let is_skipped = answer.is_some_and(|answer| answer.skip_reason.is_some());
+    if has_lease && !is_skipped {
+        store.await_replicas()?;
+    }
+    Ok(Box::new(state))
+}
+
+/// Like [`check_mark`]. If the check stores the number of `--order`, the replicas have to confirm it.
+fn check_mark_before_run(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
+    let mark = check_mark(store, check)?;
+    if check.setter.is_some() && mark.is_none() {
+        store.await_replicas()?;
+    }
+    Ok(mark)
+}
+
+/// Has the replicas confirm what the end of a run has recorded. That comes after the release, so a
+/// primary whose replica is merely away is left with no lease that would look like a dead host's.
+fn confirm_end(store: &mut dyn Store, answer: Result<Released>) -> Reply {
+    match answer {
+        Ok(released) => match store.await_replicas() {
+            Ok(()) => Reply::Released(Ok(released)),
+            Err(error) => Reply::Unconfirmed(released, error),
+        },
+        Err(error) => Reply::Released(Err(error)),
     }
 }
 

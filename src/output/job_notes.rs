@@ -33,7 +33,9 @@ impl Console {
             Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => false,
             // Trouble that may be transient is not worth an email.
             Note::RenewalsFailing(..) | Note::Recovered => !self.mailed,
-            Note::Killing(_) | Note::LostBefore | Note::NotReleased(..) => true,
+            Note::Killing(_) | Note::LostBefore | Note::NotReleased(..) | Note::Unconfirmed(_) => {
+                true
+            }
         };
         let line = sentence(key, note);
         if is_warning {
@@ -72,6 +74,9 @@ fn sentence(key: &Key, note: &Note) -> String {
         Note::NotReleased(why, left) => format!(
             "warning: \"{key}\" could not be released and expires in {}: {why}",
             rough(*left)
+        ),
+        Note::Unconfirmed(why) => format!(
+            "warning: after a failover, another host may repeat the job under \"{key}\": {why}"
         ),
     }
 }

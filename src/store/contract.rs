@@ -153,6 +153,17 @@ pub trait Store: Debug + Send {
         Ok(false)
     }
 
+    /// Waits until the server's replicas have what this client has stored for later starts, such as
+    /// a success or a block. Returns at once if there is nothing of that kind, or if the store's
+    /// writes wait by themselves.
+    ///
+    /// After an error, a failover may lose those writes. The next call goes to another primary, if
+    /// there is one, so the caller repeats them and asks again.
+    #[doc(hidden)]
+    fn await_replicas(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns the schedule in each of [`logbooks`](Store::logbooks).
     fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>> {
         let states = self.logbooks(key)?.into_iter();

@@ -147,6 +147,7 @@ pub(crate) enum Extra {
     RequireAuth,
     Requirepeer,
     SslMinProtocolVersion,
+    SslNegotiation,
 }
 
 impl Extra {
@@ -161,7 +162,7 @@ impl Extra {
     ];
 
     /// The settings that only PostgreSQL accepts.
-    pub(crate) const LIBPQ: [Self; 8] = [
+    pub(crate) const LIBPQ: [Self; 9] = [
         Self::ApplicationName,
         Self::ChannelBinding,
         Self::ConnectTimeout,
@@ -170,6 +171,7 @@ impl Extra {
         Self::RequireAuth,
         Self::Requirepeer,
         Self::SslMinProtocolVersion,
+        Self::SslNegotiation,
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -188,6 +190,7 @@ impl Extra {
             Self::RequireAuth => "require-auth",
             Self::Requirepeer => "requirepeer",
             Self::SslMinProtocolVersion => "ssl-min-protocol-version",
+            Self::SslNegotiation => "sslnegotiation",
         }
     }
 

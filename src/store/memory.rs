@@ -187,6 +187,10 @@ impl<A: Access> Records for MemoryStore<A> {
         Ok(false)
     }
 
+    fn await_replicas(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

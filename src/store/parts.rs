@@ -70,6 +70,7 @@ pub(super) trait Records {
         context: Option<&RunContext>,
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool>;
+    fn await_replicas(&mut self) -> Result<()>;
     /// Tells the store that its next call is seconds away. Hundreds of starts may be polling, so
     /// the store should disconnect from a server that allows few connections.
     fn pause_until_next_poll(&mut self);
@@ -225,6 +226,10 @@ impl<B: Backend> Store for B {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool> {
         Records::release_with_records(self, entry, end, context, rule)
+    }
+
+    fn await_replicas(&mut self) -> Result<()> {
+        Records::await_replicas(self)
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

@@ -31,6 +31,37 @@ pub fn retry_until<T>(limit: Duration, mut call: impl FnMut(bool) -> Result<T>) 
     }
 }
 
+/// The answer to a write that the store has accepted.
+pub(crate) struct Written<T> {
+    pub(crate) answer: T,
+    /// Why the replicas have not confirmed the write, if they have not.
+    pub(crate) unconfirmed: Option<StoreError>,
+}
+
+/// Like [`retry_until`], for a write that has to outlast a failover. Within the same time limit, it
+/// repeats the write until the replicas confirm it. The answer is the first one, because a
+/// repetition may find its own write.
+pub(crate) fn write<T>(
+    store: &mut dyn Store,
+    limit: Duration,
+    mut call: impl FnMut(&mut dyn Store, bool) -> Result<T>,
+) -> Result<Written<T>> {
+    let give_up = clock::now() + limit;
+    let answer = retry_until(limit, |doubtful| call(store, doubtful))?;
+
+    let mut confirmation = store.await_replicas();
+    if confirmation.is_err() {
+        confirmation = retry_until(give_up - clock::now(), |_| {
+            call(store, true)?;
+            store.await_replicas()
+        });
+    }
+    Ok(Written {
+        answer,
+        unconfirmed: confirmation.err(),
+    })
+}
+
 /// Releases a lease. If its row is gone after an attempt with an unknown outcome,
 /// that attempt has released it.
 ///
@@ -44,12 +75,22 @@ pub fn give_back(
     entry: Option<&Entry>,
     limit: Duration,
 ) -> Result<Released> {
-    retry_until(limit, |doubtful| {
-        match store.release(grant, end, entry)? {
-            _ if doubtful => Ok(Released::Released),
-            released => Ok(released),
-        }
-    })
+    let written = write(store, limit, |store, doubtful| {
+        attempt_release(store, grant, end, entry, doubtful)
+    })?;
+    Ok(written.answer)
+}
+
+/// Makes one attempt of [`give_back`].
+pub(crate) fn attempt_release(
+    store: &mut dyn Store,
+    grant: &Grant,
+    end: End,
+    entry: Option<&Entry>,
+    doubtful: bool,
+) -> Result<Released> {
+    let answer = store.release(grant, end, entry)?;
+    Ok(if doubtful { Released::Released } else { answer })
 }
 
 /// Releases a lease whose work is done. An expired lease that nobody has taken over

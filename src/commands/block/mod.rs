@@ -150,7 +150,7 @@ fn block_key(
     length: Option<Duration>,
     claimant: &Claimant,
 ) -> Result<(), Error> {
-    session.ask(|store| store.block(key, length, claimant))?;
+    session.write(|store, _| store.block(key, length, claimant))?;
     let what = match length {
         Some(length) => format!("blocked for {}", output::rough(length)),
         None => "blocked".to_owned(),
@@ -162,7 +162,7 @@ fn block_key(
 /// Returns whether the key was blocked.
 fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
     // An earlier attempt whose outcome is unknown may have removed the block.
-    let was_blocked = session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
+    let was_blocked = session.write(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
     if was_blocked {
         record_change(session, key, &config::claimant(&[], None), "unblocked");
     }
@@ -173,7 +173,7 @@ fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
 /// taken effect. The job's next start brings its records up to date.
 fn record_change(session: &mut Session, key: &Key, by: &Claimant, what: &str) {
     session
-        .ask(|store| store.amend(key, &schedule::note_block))
+        .write(|store, _| store.amend(key, &schedule::note_block))
         .ok();
     operator_entries::record_command(session, key, by.clone(), what).ok();
 }

@@ -45,7 +45,7 @@ pub(super) fn declare<'a>(
     for job in jobs {
         let (key, job) = (&job.key, declared(job, &zones));
         let rule = |rows: &mut _, now| schedule::declare(rows, key, &job, declarer, now);
-        session.ask(|store| store.amend(key, &rule))?;
+        session.write(|store, _| store.amend(key, &rule))?;
     }
     Ok(())
 }

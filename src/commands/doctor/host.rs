@@ -22,6 +22,9 @@ const READINGS: u32 = 5;
 /// A trial that takes longer than this may be blocked by another session.
 const SUSPICIOUS: Duration = Duration::from_millis(500);
 
+/// The check that reports an examination which has ended with an error.
+const EXAMINATION: &str = "examination";
+
 /// What the doctor has learned about one host.
 #[derive(Default)]
 pub(super) struct HostFindings {
@@ -35,6 +38,27 @@ pub(super) struct HostFindings {
 }
 
 impl HostFindings {
+    pub(super) fn is_examined(&self) -> bool {
+        self.findings.iter().all(|it| it.check != EXAMINATION)
+    }
+
+    /// Keeps a host out of the test and the comparison of writers. For a host that could not be
+    /// examined, dblock does not know whether it is the primary.
+    pub(super) fn leave_out(&mut self) {
+        self.can_lock = false;
+        self.writer = None;
+    }
+
+    /// Makes a failed examination a failure of the doctor.
+    pub(super) fn fail_examination(&mut self) {
+        for finding in &mut self.findings {
+            if finding.check == EXAMINATION {
+                finding.severity = Severity::Failure;
+                finding.why = "no host is known to accept locks";
+            }
+        }
+    }
+
     pub(super) fn is_writable(&self) -> bool {
         let mut findings = self.findings.iter();
         !findings.any(|finding| {
@@ -106,12 +130,12 @@ pub(super) fn visit(
             ));
             is_usable = false;
         }
-        // For example, a backup has locked the tables. The trial will identify the blocking
-        // session.
+        // For example, a backup has locked the tables. If this is the only host, the trial will
+        // identify the blocking session.
         Err(error) if error.is_retryable() && !host.findings.is_empty() => {
             host.findings.push(Finding::warning(
-                "examination",
-                error.to_string(),
+                EXAMINATION,
+                format!("the host could not be examined: {error}"),
                 "some checks could not be made",
                 "see the other findings, and run the doctor again",
             ));

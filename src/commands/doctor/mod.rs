@@ -87,12 +87,17 @@ impl Hosts {
         if hosts.is_empty() {
             hosts.push((store.identity(), store));
         }
+        let are_several = hosts.len() > 1;
+
         let mut reached = Vec::new();
         let mut endpoints = Vec::new();
         let mut unreached = Vec::new();
         for (name, endpoint) in hosts {
             match visit(&name, endpoint, limits, ttl) {
-                Ok(host) => {
+                Ok(mut host) => {
+                    if are_several && !host.is_examined() {
+                        host.leave_out();
+                    }
                     reached.push(host);
                     endpoints.push(endpoint);
                 }
@@ -118,11 +123,18 @@ impl Hosts {
 
     /// Returns the findings of each host, followed by those from comparing the hosts.
     fn into_findings(mut self, settings: &Settings) -> Vec<Finding> {
-        if self.are_several() && self.reached.iter().any(HostFindings::is_writable) {
-            self.reached
-                .iter_mut()
-                .for_each(HostFindings::allow_standby);
+        if self.are_several() {
+            let is_primary = |host: &HostFindings| host.is_examined() && host.is_writable();
+            let has_primary = self.reached.iter().any(is_primary);
+            for host in &mut self.reached {
+                if has_primary {
+                    host.allow_standby();
+                } else {
+                    host.fail_examination();
+                }
+            }
         }
+
         let mut offsets = Vec::new();
         let mut writers = Vec::new();
         let mut findings = Vec::new();

@@ -154,7 +154,7 @@ impl Eviction<'_> {
     fn revoke(&mut self, row: &Holder) -> Result<(), Error> {
         if row.state == State::Held {
             self.session
-                .ask(|store| store.revoke(&row.grant, &self.revocation))?;
+                .write(|store, _| store.revoke(&row.grant, &self.revocation))?;
         }
         Ok(())
     }

@@ -550,6 +550,8 @@ impl Supervisor {
                 && (!left.is_zero() || self.must_be_recorded(&outcome))
             {
                 actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
+            } else if let Some(why) = self.lease.unconfirmed() {
+                actions.push(Action::Say(Note::Unconfirmed(why.to_string())));
             }
         }
         // The rest of dblock's process group was in the background, and missed the signal.

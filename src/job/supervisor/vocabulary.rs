@@ -153,4 +153,6 @@ pub(crate) enum Note {
     LostBefore,
     /// The lease could not be released; it expires after this time.
     NotReleased(String, Duration),
+    /// The lease is released, but the replicas have not confirmed how the job has ended.
+    Unconfirmed(String),
 }

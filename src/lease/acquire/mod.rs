@@ -293,6 +293,7 @@ impl Acquisition {
             Reply::Gone => Step::End(Refusal::ThreadDied),
             Reply::Renewed(Ok(_))
             | Reply::Released(_)
+            | Reply::Unconfirmed(..)
             | Reply::Recorded(_)
             | Reply::Skipped(_)
             | Reply::Peeked { .. }

@@ -174,6 +174,8 @@ pub(crate) struct HeldLease {
     unproven: Option<String>,
     /// The error of a failed release.
     not_released: Option<StoreError>,
+    /// Why the replicas have not confirmed the release, which the store itself has made.
+    unconfirmed: Option<StoreError>,
 }
 
 impl HeldLease {
@@ -199,6 +201,7 @@ impl HeldLease {
             gone: false,
             unproven: None,
             not_released: None,
+            unconfirmed: None,
         }
     }
 
@@ -258,6 +261,11 @@ impl HeldLease {
     /// Returns the error if the release has failed.
     pub(crate) fn not_released(&self) -> Option<&StoreError> {
         self.not_released.as_ref()
+    }
+
+    /// Returns the error if the lease is released, but a failover may lose how its work has ended.
+    pub(crate) fn unconfirmed(&self) -> Option<&StoreError> {
+        self.unconfirmed.as_ref()
     }
 
     /// Checks the deadline, and returns the loss, if any.
@@ -337,6 +345,7 @@ impl HeldLease {
             Reply::Renewed(Ok(Renewed::Revoked(revocation))) => self.revoked(revocation, now),
             Reply::Peeked { seems_lost } => self.peeked(seems_lost, sent, now),
             Reply::Released(answer) => self.released(answer, now),
+            Reply::Unconfirmed(answer, error) => self.released_unconfirmed(answer, error, now),
             Reply::Gone => self.thread_died(now),
             Reply::Acquired(_)
             | Reply::Looked(_)
@@ -607,6 +616,7 @@ impl HeldLease {
                 if answer == Released::NotHeld && !releasing.outcome_unknown {
                     self.lose(Loss::Taken(Vec::new()));
                 }
+                self.unconfirmed = None;
                 self.phase = LeasePhase::Done;
             }
             Err(error) => {
@@ -627,9 +637,28 @@ impl HeldLease {
         }
     }
 
-    /// Abandons the release, leaving the row to expire.
+    /// Handles a release that the replicas have not confirmed. It is repeated like one that has
+    /// failed, because the store may have a new primary.
+    fn released_unconfirmed(&mut self, answer: Released, error: StoreError, now: Tick) {
+        let LeasePhase::Releasing(releasing) = &mut self.phase else {
+            return;
+        };
+        let was_lost = answer == Released::NotHeld && !releasing.outcome_unknown;
+        releasing.outcome_unknown = true;
+        releasing.retry_at = Some(now + self.plan.line.retry_pause());
+
+        self.unconfirmed = Some(error);
+        if was_lost {
+            self.lose(Loss::Taken(Vec::new()));
+        }
+    }
+
+    /// Abandons the release. Unless the store has made it without its replicas, the row is left to
+    /// expire.
     fn keep_row(&mut self, error: StoreError) {
-        self.not_released = Some(error);
+        if self.unconfirmed.is_none() {
+            self.not_released = Some(error);
+        }
         self.phase = LeasePhase::Done;
     }
 }

@@ -26,6 +26,13 @@ pub(crate) trait KvBackend: Debug + Send {
     /// is [closed](Snapshot::closed). With no `changes`, this only reads the key.
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed>;
 
+    /// Waits until the replicas have everything that the server has stored. A change that
+    /// [extends a lease](CellChange::extends_lease) does that by itself. The default is for servers
+    /// that answer no change before a majority has it.
+    fn await_replicas(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns up to `limit` keys that sort after `after`, in byte order. A shorter page is the
     /// last.
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;
@@ -187,6 +194,14 @@ pub(crate) struct CellChange {
 impl CellChange {
     pub(crate) fn grants(&self) -> bool {
         matches!(self.to, Mutation::Granted(_))
+    }
+
+    /// Returns whether this grants, renews or restores a lease.
+    pub(crate) fn extends_lease(&self) -> bool {
+        matches!(
+            self.to,
+            Mutation::Granted(_) | Mutation::Renewed(_) | Mutation::Restored(..)
+        )
     }
 
     /// Applies this change to `old`, and returns the new cell with `version` at the time `now`.

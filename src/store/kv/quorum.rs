@@ -484,6 +484,11 @@ impl<C: KvBackend> Records for Quorum<C> {
         Ok(false)
     }
 
+    /// The servers do not replicate, and a majority has answered each change.
+    fn await_replicas(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

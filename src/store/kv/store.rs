@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, Cell, CellChange, KvBackend, Snapshot};
+use super::contract::{Basis, Cell, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
 use super::record::UNKNOWN;
 use super::state::RecordKind;
 use crate::lock::rules::Rows;
@@ -42,6 +42,9 @@ pub(crate) struct KvStore<C> {
     /// The cells of the waiters ahead that should have woken before this client did, as read before its
     /// last sleep. A cell that stays unchanged belongs to a dead waiter.
     ahead: Vec<Cell>,
+    /// Whether this store may have made a change that a later start relies on, and that the server's
+    /// replicas have not confirmed.
+    is_unconfirmed: bool,
 }
 
 impl<C: KvBackend> KvStore<C> {
@@ -51,6 +54,7 @@ impl<C: KvBackend> KvStore<C> {
             last: None,
             own: None,
             ahead: Vec::new(),
+            is_unconfirmed: false,
         }
     }
 
@@ -115,7 +119,7 @@ impl<C: KvBackend> KvStore<C> {
             }
             // After an error, nothing is known about the key.
             self.last = None;
-            let (done, after) = self.cells.change(&snapshot, &changes)?;
+            let (done, after) = self.change(&snapshot, &changes)?;
             self.last = Some((after.clone(), clock::now()));
             if done && !changes.is_empty() {
                 return Ok((answer, after));
@@ -123,6 +127,34 @@ impl<C: KvBackend> KvStore<C> {
         }
         let text = format!("other clients keep changing \"{key}\"");
         Err(StoreError::Transient(text))
+    }
+
+    /// Sends changes to the server, and notes whether they need a confirmation.
+    fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
+        let answer = self.cells.change(snapshot, changes);
+        let is_done = matches!(answer, Ok((true, _)));
+        let may_be_done = is_done || answer.as_ref().is_err_and(StoreError::outcome_unknown);
+
+        if is_done && changes.iter().any(CellChange::extends_lease) {
+            // The replicas have confirmed the lease, and with it every earlier change.
+            self.is_unconfirmed = false;
+        } else if may_be_done {
+            let is_relied_on = |change| self.is_relied_on(&snapshot.key, change);
+            self.is_unconfirmed |= changes.iter().any(is_relied_on);
+        }
+        answer
+    }
+
+    /// Returns whether it matters to a later start if a failover loses this change. It does not for
+    /// a waiter's place, nor for the removal of this store's own lease, which expires anyway.
+    fn is_relied_on(&self, key: &Key, change: &CellChange) -> bool {
+        let Name::Slot(slot) = change.name else {
+            return false;
+        };
+        let is_own_slot = |own: &Row| own.grant.key == *key && own.grant.slot == slot;
+        let removes_own_lease =
+            change.to == Mutation::Removed && self.own.as_ref().is_some_and(is_own_slot);
+        !removes_own_lease && !change.extends_lease()
     }
 
     /// Applies a rule to the slots of a key.
@@ -494,6 +526,14 @@ impl<C: KvBackend> Records for KvStore<C> {
         _: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool> {
         Ok(false)
+    }
+
+    fn await_replicas(&mut self) -> Result<()> {
+        if self.is_unconfirmed {
+            self.begin().cells.await_replicas()?;
+            self.is_unconfirmed = false;
+        }
+        Ok(())
     }
 
     fn pause_until_next_poll(&mut self) {}

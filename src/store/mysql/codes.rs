@@ -58,6 +58,10 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         ),
 
         1792 | 1836 => read_only,
+        // Under innodb_read_only, as on Aurora's readers, MariaDB sends ER_OPEN_AS_READONLY. MySQL
+        // sends ER_CANT_LOCK with the engine's error HA_ERR_TABLE_READONLY.
+        1036 => read_only,
+        1015 if message.contains("165") => read_only,
         // ER_OPTION_PREVENTS_STATEMENT names the option in every language.
         1290 if message.contains("read-only") || message.contains("read_only") => read_only,
 
@@ -82,7 +86,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         3118 | 3955 | 4151 => Denied.with("unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
         3159 => Denied.with("set ssl-mode=required"),
         4150 => Denied.with("correct the password, and unblock the account with FLUSH PRIVILEGES"),
-        4501 => Denied.with("turn off connection_sharing in MySQL Router"),
+        4501 => Denied.with("use MySQL Router's read-write port, which is 6446 by default"),
 
         1146 => Schema.with("create them with 'dblock init'"),
         1054 => Schema.with("run 'dblock init'"),
@@ -130,7 +134,7 @@ mod tests {
             assert_eq!(meaning(code, ""), Meaning::Again, "{code}");
         }
         assert_eq!(meaning(1205, ""), Meaning::Held);
-        for code in [1792, 1836] {
+        for code in [1036, 1792, 1836] {
             assert_eq!(meaning(code, ""), Meaning::ReadOnly, "{code}");
         }
         for code in [
@@ -145,6 +149,14 @@ mod tests {
         ] {
             assert_eq!(meaning(code, ""), Meaning::Schema, "{code}");
         }
+    }
+
+    #[test]
+    fn a_table_that_cannot_be_locked_is_read_only_only_by_its_errno() {
+        let read_only = "Can't lock file (errno: 165 - Table is read only)";
+        assert_eq!(meaning(1015, read_only), Meaning::ReadOnly);
+        let other = "Can't lock file (errno: 11 - Resource temporarily unavailable)";
+        assert_eq!(meaning(1015, other), Meaning::Unknown);
     }
 
     #[test]

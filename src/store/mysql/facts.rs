@@ -110,7 +110,7 @@ pub(super) fn is_on(values: &Values, name: &str) -> bool {
 
 /// The variables to read, separated by spaces.
 pub(super) const VARIABLES: &str = "hostname port server_uuid version version_comment \
-    innodb_flush_log_at_trx_commit log_bin sync_binlog max_connections \
+    innodb_flush_log_at_trx_commit log_bin sync_binlog binlog_storage_engine max_connections \
     rpl_semi_sync_master_timeout rpl_semi_sync_source_timeout \
     rpl_semi_sync_master_enabled rpl_semi_sync_source_enabled \
     wsrep_on wsrep_provider wsrep_provider_options group_replication_group_name \

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mysql::MySqlError;
 
-use crate::store::net::Dialer;
+use crate::store::net::{self, Dialer};
 use crate::store::{ReplicaReads, StoreError};
 
 /// The condition for a read-only server. It compares text, because `read_only` has several levels
@@ -68,21 +68,7 @@ impl PrimarySearch {
     }
 
     fn error(&self, dialer: &Dialer) -> StoreError {
-        let name = |host: &usize| dialer.server.only(*host).to_string();
-        let replicas = Vec::from_iter(self.replicas.iter().map(name));
-        let mut text = match &replicas[..] {
-            [one] => format!("{one} is read-only"),
-            all => format!("{} are read-only", all.join(" and ")),
-        };
-        if self.failures.is_empty() {
-            text += "; wait for the failover to end, or list the primary in the URL";
-        }
-        for (host, error) in &self.failures {
-            // The error of a login names the whole list of hosts.
-            let all_hosts = dialer.server.to_string();
-            text += ", and ";
-            text += &error.to_string().replace(&all_hosts, &name(host));
-        }
+        let text = net::without_primary(&dialer.server, &self.replicas, &self.failures);
         if self.failures.values().any(StoreError::is_retryable) {
             // Callers retry this kind: the primary may return, or a replica may take its place.
             StoreError::Transient(text)

@@ -1,6 +1,6 @@
 //! Choosing a host, connecting to it within a time limit, and failing over to the next.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -290,7 +290,7 @@ impl Dialer {
             let tries_again = match cause {
                 FailureKind::ConnectionReset => true,
                 FailureKind::Full => self.is_holding,
-                FailureKind::Mismatch | FailureKind::Other => false,
+                FailureKind::Mismatch | FailureKind::Replica | FailureKind::Other => false,
             };
             if !tries_again || clock::now() + pause >= end {
                 return Err(error);
@@ -370,6 +370,7 @@ impl Dialer {
         let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
         let mut last = Failure::from(error::at_connect(server, &io::ErrorKind::TimedOut.into()));
         let mut refusals = Vec::new();
+        let mut replicas = BTreeSet::new();
         for offset in 0..hosts.len() {
             let index = (self.host + offset) % hosts.len();
             let later_hosts = hosts.len() - offset - 1;
@@ -392,10 +393,14 @@ impl Dialer {
                 // This limit stays with the connection, so it must not be too small.
                 let call = call.min(share.max(limit / 4));
                 let peer = Peer::Address(host.name.clone(), *address);
-                match log_in(peer, index, clock::now() + share, call) {
+                let login = log_in(peer, index, clock::now() + share, call);
+                if matches!(&login, Err(failure) if failure.cause == FailureKind::Replica) {
+                    replicas.insert(index);
+                }
+                match login {
                     Err(failure) if failure.is_retryable() => match failure.cause {
                         // An earlier cause stays, because it may be a reason to try again.
-                        FailureKind::Other => last.error = failure.error,
+                        FailureKind::Replica | FailureKind::Other => last.error = failure.error,
                         _ => last = failure,
                     },
                     Err(failure) => refusal = refusal.or(Some(failure)),
@@ -405,7 +410,17 @@ impl Dialer {
             failed_hosts.insert(index, refusal.as_ref().unwrap_or(&last).error.clone());
             refusals.extend(refusal);
         }
-        Err(self.overall_failure(refusals, last))
+
+        let mut failure = self.overall_failure(refusals, last);
+        // "Cannot reach a, b" would send the operator to a replica that is well.
+        failed_hosts.retain(|host, _| !replicas.contains(host));
+        if let StoreError::Unreachable(text) = &mut failure.error
+            && !replicas.is_empty()
+            && !failed_hosts.is_empty()
+        {
+            *text = error::without_primary(&self.server, &replicas, failed_hosts);
+        }
+        Err(failure)
     }
 
     /// Returns the failure to report when no host has let dblock in. `refusals` has one for each
@@ -413,7 +428,9 @@ impl Dialer {
     fn overall_failure(&self, refusals: Vec<Failure>, mut last: Failure) -> Failure {
         let all_hosts_refuse = refusals.len() == self.server.address.count();
         // A refused login says more than a standby or a port without TLS.
-        let is_mismatch = |failure: &Failure| failure.cause == FailureKind::Mismatch;
+        let is_mismatch = |failure: &Failure| {
+            matches!(failure.cause, FailureKind::Mismatch | FailureKind::Replica)
+        };
         let Some(refusal) = refusals.into_iter().min_by_key(is_mismatch) else {
             return last;
         };

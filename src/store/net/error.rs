@@ -1,8 +1,10 @@
 //! Messages for failed connections, and whether a retry may help.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
 
+use super::server::Server;
 use super::server_address::ServerAddress;
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
 use crate::store::tls::{TlsFault, explain, is_mismatch};
@@ -21,9 +23,10 @@ pub(crate) enum FailureKind {
     ConnectionReset,
     /// The server accepts no clients at the moment, usually because of a connection limit.
     Full,
-    /// The server and dblock cannot agree on TLS, or it is a standby. That says nothing about a
-    /// host that is down.
+    /// The server and dblock cannot agree on TLS. That says nothing about a host that is down.
     Mismatch,
+    /// The server answers, but is a replica. That says nothing about the other hosts either.
+    Replica,
     Other,
 }
 
@@ -104,6 +107,32 @@ pub(super) fn at_connect(address: &ServerAddress, error: &io::Error) -> StoreErr
         _ => &describe(error),
     };
     Unreachable(format!("cannot reach {address}: {why}"))
+}
+
+/// Says which hosts are replicas, and what is wrong with each of the others. Hosts are given by their
+/// indexes in the URL.
+pub(crate) fn without_primary(
+    server: &Server,
+    replicas: &BTreeSet<usize>,
+    failures: &BTreeMap<usize, StoreError>,
+) -> String {
+    let name = |host: &usize| server.only(*host).to_string();
+    let replicas = Vec::from_iter(replicas.iter().map(name));
+    let mut text = match &replicas[..] {
+        [one] => format!("{one} is read-only"),
+        all => format!("{} are read-only", all.join(" and ")),
+    };
+    if failures.is_empty() {
+        text += "; wait for the failover to end, or list the primary in the URL";
+    }
+
+    // The error of a login names the whole list of hosts.
+    let all_hosts = server.to_string();
+    for (host, error) in failures {
+        text += ", and ";
+        text += &error.to_string().replace(&all_hosts, &name(host));
+    }
+    text
 }
 
 /// Returns the error for a name that does not resolve. That may be temporary: a container's

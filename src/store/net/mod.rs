@@ -20,7 +20,7 @@ mod stream;
 mod url;
 
 pub(super) use dialer::{Dial, Dialer, has_room};
-pub(super) use error::{Failure, FailureKind, at_login, is_timeout, lost};
+pub(super) use error::{Failure, FailureKind, at_login, is_timeout, lost, without_primary};
 pub(super) use server::{Server, ServerEndpoint, SqlAccess};
 pub(super) use server_address::{Peer, ServerAddress};
 pub(super) use stream::Stream;

@@ -78,6 +78,12 @@ impl Database {
         self.fields.filled(Extra::Requirepeer)
     }
 
+    /// Returns whether the URL says to begin with the TLS handshake. dblock always asks for TLS first,
+    /// which every server accepts, but not every proxy.
+    pub(super) fn asks_for_direct_tls(&self) -> bool {
+        self.fields.text(Extra::SslNegotiation) == Some("direct")
+    }
+
     /// Returns whether `require_auth` admits a login method. It lists either those that it
     /// admits, or with `!` those that it forbids.
     pub(super) fn allows(&self, method: &str) -> bool {

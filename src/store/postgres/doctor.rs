@@ -156,6 +156,7 @@ fn replication(facts: &ServerFacts) -> Finding {
             is_asynchronous,
             "a failover can lose commits, so a held lock can be granted again",
             "set synchronous_standby_names, and promote only a synchronous standby;\n\
+             with Patroni, set both synchronous_mode and synchronous_mode_strict;\n\
              or let the jobs check their fencing tokens when they write",
         )
 }

@@ -24,6 +24,9 @@ const UNBOUND: &str = "offers no login with channel binding, which channel_bindi
                        needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
 const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
                            (sslmode=require), or scram-sha-256 in its pg_hba.conf";
+const NO_DIRECT_TLS: &str = "it does not answer a login that begins in plain text, and dblock \
+                             does not support sslnegotiation=direct; connect to the server itself, \
+                             or to a proxy that works with sslnegotiation=postgres";
 /// The check of the lock table needs the type `regcollation`, which came with this version.
 const OLDEST_VERSION: u32 = 13;
 
@@ -57,12 +60,23 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
             second => result = second,
         }
     }
-    result.map_err(|fault| fault.at_login(&host))?;
+    if let Err(fault) = result {
+        let is_unanswered =
+            matches!(fault, Fault::Io(_) | Fault::Invalid) && !open.key.is_encrypted;
+        let mut failure = fault.at_login(&host);
+        if let StoreError::Unreachable(text) = &mut failure.error
+            && is_unanswered
+            && database.asks_for_direct_tls()
+        {
+            *text = format!("cannot reach {host}: {NO_DIRECT_TLS}");
+        }
+        return Err(failure);
+    }
     if all.address.count() > 1 && is_read_only(&mut open).map_err(|fault| fault.at_login(&host))? {
         let why = format!("none of {all} accepts writes: all are read-only; add the primary");
         return Err(Failure {
             error: StoreError::ReadOnly(why),
-            cause: FailureKind::Mismatch,
+            cause: FailureKind::Replica,
         });
     }
     Ok(open)

@@ -12,6 +12,15 @@ local key, settle = ARGV[1], tonumber(ARGV[2])
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
+-- A primary that becomes a replica keeps its connections. With "replica-read-only no" it would
+-- also go on taking writes, which no other host would ever see.
+local only_reads = #ARGV == 4
+local replication = redis.call('INFO', 'replication')
+local is_replica = string.find(replication, '\nrole:slave', 1, true)
+if is_replica and not only_reads then
+  return redis.error_reply('READONLY dblock changes nothing on a replica')
+end
+
 -- Returns whether this process may have lost data at some time since it started. Its statistics
 -- outlive the data, and resetting them counts too; Redis 6 does not say which CONFIG it was.
 local function may_have_lost(told)
@@ -28,7 +37,7 @@ end
 -- later loss. The time of any other loss is unknown, so the settle time begins now.
 local closed = 0
 if settle > 0 then
-  local info = redis.call('INFO', 'server') .. redis.call('INFO', 'stats') .. redis.call('INFO', 'replication')
+  local info = redis.call('INFO', 'server') .. redis.call('INFO', 'stats') .. replication
   local function told(name) return string.match(info, '\n' .. name .. ':([%w-]+)') or '' end
   local identity = {run = told('run_id'), data = told('master_replid') .. ' ' .. told('evicted_keys') .. ' ' .. ARGV[3]}
   -- A replica that joins may just have confirmed the leases of another primary.
@@ -47,8 +56,8 @@ if settle > 0 then
     since = now - math.max((tonumber(told('uptime_in_seconds')) or 0) - 1, 0) * 1000
   end
   -- An account that may only read gets its answer all the same.
-  if #news > 0 or since == now then
-    local call = #ARGV == 4 and redis.pcall or redis.call
+  if (#news > 0 or since == now) and not is_replica then
+    local call = only_reads and redis.pcall or redis.call
     call('PERSIST', server)
     call('HSET', server, 'since', string.format('%.0f', since), 'open', string.format('%.0f', since + settle), unpack(news))
   end
@@ -72,7 +81,7 @@ for i = 5, #ARGV, 7 do
   end
   grants = grants or becomes == 'granted'
 end
-if #ARGV == 4 then return answer(1) end
+if only_reads then return answer(1) end
 
 -- A full server refuses a script only if its first write needs memory. Only grants should fail.
 if not grants then redis.call('PERSIST', server) end

@@ -58,7 +58,13 @@ pub(super) fn log_in(
         _ => "".into(),
     };
     // Check `INFO` before the other answers, because a Sentinel also refuses `AUTH` and `SELECT`.
-    health::admit(dial, &info).map_err(failed)?;
+    health::admit(dial, &info).map_err(|error| match error {
+        StoreError::Unreachable(_) if health::is_replica(&info) => Failure {
+            error,
+            cause: FailureKind::Replica,
+        },
+        error => failed(error),
+    })?;
     // A user name without a password was sent as the password. Ignore its rejection if the server
     // has answered `INFO`, because such a server needs no password.
     let is_name = server.user.is_some() && server.password.is_none() && !info.is_empty();

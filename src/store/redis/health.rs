@@ -9,13 +9,17 @@ use crate::store::{Finding, StoreError, WRITABLE};
 const NO_EVICTION: &str =
     "set maxmemory-policy to noeviction, or give the locks a Redis of their own";
 
+/// The shortest `settle` that outlasts a planned failover. After `SENTINEL FAILOVER`, the old primary
+/// goes on renewing leases for about ten seconds.
+const SETTLE_FOR_FAILOVER: Duration = Duration::from_secs(20);
+
 /// The settings that only Redis has.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RedisOptions {
     pub(super) database: u32,
     /// How long the server grants nothing when it may have lost leases.
     pub(super) settle: Duration,
-    /// Number of replicas that must confirm a lease.
+    /// Number of replicas that must confirm a lease, and what a later start relies on.
     pub(super) replicas: u32,
 }
 
@@ -31,17 +35,26 @@ fn evicts(info: &str) -> Option<(&str, bool)> {
     Some((policy, entry(info, "maxmemory") != Some("0")))
 }
 
+pub(super) fn is_replica(info: &str) -> bool {
+    entry(info, "role") == Some("slave")
+}
+
+fn connected_replicas(info: &str) -> u32 {
+    let count = entry(info, "connected_slaves").and_then(|count| count.parse().ok());
+    count.unwrap_or(0)
+}
+
 /// Refuses a server that does not keep what is written to it.
 pub(super) fn admit(Dial { server, peer, .. }: &Dial<'_>, info: &str) -> Result<(), StoreError> {
-    match (entry(info, "role"), evicts(info)) {
+    match evicts(info) {
         _ if entry(info, "sentinel_masters").is_some() => Err(StoreError::Denied(format!(
             "{peer} is a Sentinel: name the primary and its replicas in the URL instead"
         ))),
         _ if server.is_examined => Ok(()),
-        (Some("slave"), _) => Err(StoreError::Unreachable(format!(
+        _ if is_replica(info) => Err(StoreError::Unreachable(format!(
             "{peer} is a replica, and no primary answers: check that the URL names all servers"
         ))),
-        (_, Some((policy, true))) => Err(StoreError::Denied(format!(
+        Some((policy, true)) => Err(StoreError::Denied(format!(
             "{peer} may delete locks when it is full ({policy}): {NO_EVICTION}"
         ))),
         _ => Ok(()),
@@ -59,15 +72,11 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
             warning.fail_if(is_limited, why, NO_EVICTION)
         }
     };
-    let settle = humantime::format_duration(options.settle);
-    let seen = format!("no new lease for {settle} after a restart or failover");
-    let why = "after a restart or failover, two jobs may hold the same lock";
-    let restarts = if !options.settle.is_zero() {
-        Finding::fine("restarts", seen)
-    } else {
-        Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL")
-    };
-    let mut findings = vec![eviction, restarts, replication(options.replicas, info)];
+    let mut findings = vec![
+        eviction,
+        restarts(options.settle, info),
+        replication(options.replicas, info),
+    ];
     if entry(info, "aof_enabled") == Some("0") {
         let why = "after a crash, the server may have forgotten what --once and --order remember, \
                    and runs such a job again";
@@ -88,19 +97,38 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     findings
 }
 
+fn restarts(settle: Duration, info: &str) -> Finding {
+    if settle.is_zero() {
+        let why = "after a restart or failover, two jobs may hold the same lock";
+        return Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL");
+    }
+
+    let pause = humantime::format_duration(settle);
+    let seen = format!("no new lease for {pause} after a restart or failover");
+    Finding::fine("restarts", seen).warn_if(
+        connected_replicas(info) > 0 && settle < SETTLE_FOR_FAILOVER,
+        "a planned failover takes longer than that, so two jobs may hold the same lock",
+        "remove 'settle' from the URL, or write settle=20s or more",
+    )
+}
+
 /// A primary and the replicas that confirm have to be a majority.
 fn replication(asked: u32, info: &str) -> Finding {
-    if entry(info, "role") == Some("slave") {
+    if is_replica(info) {
         let remedy = "name the primary in the URL";
         return Finding::failure(WRITABLE, "a replica", "it grants no lock", remedy);
     }
-    let count = entry(info, "connected_slaves").and_then(|count| count.parse().ok());
-    let count: u32 = count.unwrap_or(0);
+
+    let count = connected_replicas(info);
     let seen = format!("{count} connected, and the URL has replicas={asked}");
     let remedy = format!("write replicas={} in the URL", count.div_ceil(2));
     if asked > count {
         let remedy = format!("start the missing replicas, or {remedy}");
         Finding::failure("replicas", seen, "no lease is confirmed", remedy)
+    } else if asked == 0 && count > 0 {
+        let why = "even a planned failover can repeat a job or lose a block; if the network splits, \
+                   each side may run the job";
+        Finding::warning("replicas", seen, why, remedy)
     } else if asked < count.div_ceil(2) {
         let why = "if the network splits and a replica takes over, each side may run the job";
         Finding::warning("replicas", seen, why, remedy)

@@ -7,13 +7,17 @@
 //! identity changes, the script grants nothing until every lease that may be lost has expired.
 //! Meanwhile holders restore their leases when they renew them.
 //!
+//! With `replicas=N`, each change of a lease waits for the replicas. Other changes do not, so that
+//! a start with nothing to run works without them. Whoever relies on such a change calls
+//! [`Store::await_replicas`](crate::store::Store::await_replicas).
+//!
 //! | file | contents |
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
 //! | `client.rs` | commands on a connection, and the login |
 //! | `server.rs` | the operations on cells |
 //! | `health.rs` | the checks of `dblock doctor` |
-//! | `change.lua`, `list.lua` | the scripts |
+//! | `change.lua`, `list.lua`, `confirm.lua` | the scripts |
 //! | `error.rs` | the meaning of errors |
 
 mod client;

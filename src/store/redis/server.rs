@@ -16,13 +16,14 @@ use crate::system::clock;
 
 const CHANGE: &str = include_str!("change.lua");
 const LIST: &str = include_str!("list.lua");
+const CONFIRM: &str = include_str!("confirm.lua");
 
 /// The names of all keys.
 const KEYS: &str = "dblock:keys";
 /// dblock's record of the server's identity.
 const SERVER: &str = "dblock:server";
 
-/// Longest time for replicas to confirm a lease. Healthy ones take milliseconds.
+/// Longest time for replicas to confirm a change. Healthy ones take milliseconds.
 const CONFIRMED: Duration = Duration::from_millis(500);
 
 /// The cells of a key as the scripts return them, by name.
@@ -36,6 +37,9 @@ pub(super) struct RedisBackend {
     open: Option<Stream>,
     /// The `run_id` of the server at the last login.
     process: Option<String>,
+    /// Whether a closed connection was replaced by one to another server, without an error that
+    /// would have told the caller. Its changes may then be spread over both servers.
+    has_moved_silently: bool,
 }
 
 impl RedisBackend {
@@ -45,14 +49,17 @@ impl RedisBackend {
             options,
             open: None,
             process: None,
+            has_moved_silently: false,
         }
     }
 
     fn stream(&mut self) -> Result<Stream> {
+        let was_connected = self.open.is_some();
         let mut stream = match self.open.take().filter(|open| !open.is_closed()) {
             Some(open) => open,
             None => {
                 let (new, process) = self.dialer.connect(|to| client::log_in(to, self.options))?;
+                self.has_moved_silently |= was_connected && process != self.process;
                 self.process = process;
                 new
             }
@@ -115,6 +122,32 @@ impl RedisBackend {
         pair.unwrap_or_default().1
     }
 
+    /// Returns the command that waits for the replicas.
+    fn wait_command(&self) -> Cmd {
+        // Leave half of the remaining time for the answer to arrive.
+        let limit = CONFIRMED.min((self.dialer.deadline() - clock::now()) / 2);
+        let mut wait = cmd("WAIT");
+        wait.arg(self.options.replicas).arg(to_millis(limit).max(1));
+        wait
+    }
+
+    /// Checks the answer to [`Self::wait_command`]. If too few replicas have confirmed `what`, they
+    /// may follow another primary by now, so the next call begins with the next host.
+    fn check_confirmations(&mut self, answer: Option<Value>, what: &str) -> Result<()> {
+        let count: u32 = self.parse(answer)?;
+        let needed = self.options.replicas;
+        if count >= needed {
+            return Ok(());
+        }
+
+        self.open = None;
+        self.dialer.leave();
+        let server = &self.dialer.server;
+        Err(StoreError::Unavailable(format!(
+            "{count} of {needed} replicas of {server} have confirmed {what}: see 'dblock doctor'"
+        )))
+    }
+
     /// Returns the `EVAL` command for `change.lua`. The arguments are documented in that file.
     fn script(&self, key: &Key, changes: &[CellChange]) -> Cmd {
         let mut script = cmd("EVAL");
@@ -167,46 +200,51 @@ impl KvBackend for RedisBackend {
     }
 
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
-        let needed = self.options.replicas;
-        let leases = |to: &Mutation| {
-            matches!(
-                to,
-                Mutation::Granted(_) | Mutation::Renewed(_) | Mutation::Restored(..)
-            )
-        };
-        let waits = needed > 0 && changes.iter().any(|change| leases(&change.to));
+        let waits = self.options.replicas > 0 && changes.iter().any(CellChange::extends_lease);
         let mut commands = vec![self.script(&snapshot.key, changes)];
         if waits {
-            // Leave half of the remaining time for the answer to `WAIT` to arrive.
-            let limit = CONFIRMED.min((self.dialer.deadline() - clock::now()) / 2);
-            commands.push(cmd("WAIT").arg(needed).arg(to_millis(limit).max(1)).clone());
+            commands.push(self.wait_command());
         }
         let mut answers = self.exchange(&commands)?.into_iter();
         let (done, now, closed, hash) = self.parse(answers.next())?;
+
         if done && waits {
-            let count: u32 = self.parse(answers.next())?;
-            let server = self.dialer.server.to_string();
-            if count < needed {
-                // The replicas may follow another primary by now.
-                self.open = None;
-                self.dialer.leave();
-                return Err(StoreError::Unavailable(format!(
-                    "{count} of {needed} replicas of {server} have confirmed the lease: see \
-                     'dblock doctor'"
-                )));
-            }
+            self.has_moved_silently = false;
+            self.check_confirmations(answers.next(), "the lease")?;
+
             // The script has not seen a replica that joined during the wait.
             let is_open = |(_, snapshot): Changed| snapshot.closed.is_zero();
             if changes.iter().any(CellChange::grants)
                 && !self.change(snapshot, &[]).is_ok_and(is_open)
             {
+                let server = &self.dialer.server;
                 let text = format!("{server} has changed during the grant: try again");
                 return Err(StoreError::Unavailable(text));
             }
         }
+
         let snapshot = self.snapshot_of(snapshot.key.clone(), now, &hash)?;
         let closed = millis(closed);
         Ok((done, Snapshot { closed, ..snapshot }))
+    }
+
+    fn await_replicas(&mut self) -> Result<()> {
+        if self.options.replicas == 0 {
+            return Ok(());
+        }
+
+        let mut script = cmd("EVAL");
+        script.arg((CONFIRM, 1, SERVER));
+        let answer = self.exchange(&[script, self.wait_command()])?.pop();
+        let has_moved = std::mem::take(&mut self.has_moved_silently);
+        self.check_confirmations(answer, "the change")?;
+
+        if has_moved {
+            let server = &self.dialer.server;
+            let text = format!("another host of {server} has become the primary");
+            return Err(StoreError::Unavailable(text));
+        }
+        Ok(())
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {

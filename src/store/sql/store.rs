@@ -231,6 +231,11 @@ impl<S: SqlStore> Records for S {
         }
     }
 
+    /// A commit waits for them by itself, if the server is set up for that.
+    fn await_replicas(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     fn pause_until_next_poll(&mut self) {
         self.client().disconnect();
     }

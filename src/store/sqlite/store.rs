@@ -314,6 +314,10 @@ impl Records for SqliteStore {
         Ok(false)
     }
 
+    fn await_replicas(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

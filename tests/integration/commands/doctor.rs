@@ -189,6 +189,33 @@ fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs() {
 }
 
 #[test]
+fn a_host_that_cannot_be_examined_is_no_second_writer_and_gets_no_lease() {
+    let [sound, broken] = [(); 2].map(|()| Server::start());
+    let url = |hosts: &str| format!("mysql://jobs@{hosts}/ops?get-server-public-key=1");
+    for server in [&sound, &broken] {
+        server.execute("CREATE DATABASE ops");
+        server.execute(&format!("CREATE USER jobs IDENTIFIED BY '{PASSWORD}'"));
+        server.execute("GRANT ALL ON ops.* TO jobs");
+        let init = crate::support::turns::dblock(&url(&server.host())).arg("init");
+        init.run().code(0);
+    }
+    // A view without its table gives an error that dblock does not know.
+    broken.execute("RENAME TABLE ops.dblock_waiter TO ops.gone");
+    broken.execute("CREATE VIEW ops.dblock_waiter AS SELECT * FROM ops.gone");
+    broken.execute("DROP TABLE ops.gone");
+
+    let both = url(&format!("{},{}", sound.host(), broken.host()));
+    let found = complains(doctor(&both), 0, &[("examination", "warning")]);
+    let trials = found.iter().filter(|(check, ..)| check == "latency");
+    assert_eq!(trials.count(), 1, "{found:?}");
+
+    // Without a sound host, nothing shows that locks work.
+    sound.kill();
+    let expected = [("examination", "failure"), ("reachable", "warning")];
+    complains(doctor(&both), 78, &expected);
+}
+
+#[test]
 fn a_server_that_is_not_there_is_69() {
     let url = format!("mysql://user@127.0.0.1:{}/locks", free_port());
     doctor(&url).run().code(69).one_line(&["cannot reach"]);

@@ -85,12 +85,15 @@ fn writable(facts: &ServerFacts) -> Finding {
 fn durability(facts: &ServerFacts) -> Finding {
     let flush = facts.get("innodb_flush_log_at_trx_commit").unwrap_or("1");
     let sync = facts.get("sync_binlog").unwrap_or("1");
-    let has_log = facts.is_on("log_bin");
+    // Since 12.3, MariaDB can keep the binary log in InnoDB, and then ignores sync_binlog.
+    let engine = facts.get("binlog_storage_engine").unwrap_or_default();
+    let has_log_file = facts.is_on("log_bin") && !engine.eq_ignore_ascii_case("innodb");
+
     let mut seen = format!("innodb_flush_log_at_trx_commit={flush}");
-    if has_log {
+    if has_log_file {
         seen = format!("{seen}, sync_binlog={sync}");
     }
-    let delays_writes = flush != "1" || (has_log && sync != "1");
+    let delays_writes = flush != "1" || (has_log_file && sync != "1");
     Finding::fine("durability", seen).warn_if(
         // In a Galera cluster, the other nodes keep what one node loses.
         delays_writes && !is_galera(&facts.values),
@@ -338,6 +341,11 @@ mod tests {
             ("durability", "innodb_flush_log_at_trx_commit=2", Warning),
             ("durability", "log_bin=ON sync_binlog=0", Warning),
             ("durability", "log_bin=OFF sync_binlog=0", Ok),
+            (
+                "durability",
+                "log_bin=ON sync_binlog=0 binlog_storage_engine=innodb",
+                Ok,
+            ),
             (
                 "durability",
                 "innodb_flush_log_at_trx_commit=2 wsrep_on=ON",

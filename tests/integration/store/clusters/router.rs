@@ -82,7 +82,8 @@ fn mysql_refuses_locks_behind_a_router_that_shares_connections() {
     let call = || at(&database, &hosts).env("DBLOCK_URL", &url);
     let run = call().args(["run", "--key", "k", "--wait", "60s"]);
     let refused = run.job("true").run().code(78).stdout("");
-    refused.one_line(&["Multi-Statements are forbidden if connection-sharing is enabled. (4501)"]);
+    let error = "Multi-Statements are forbidden if connection-sharing is enabled. (4501)";
+    refused.one_line(&[error, "read-write port"]);
     let found = findings(call().args(["doctor", "--json"]), 78);
     let (check, severity, seen) = &found[0];
     assert_eq!((&check[..], &severity[..]), ("login", "failure"));

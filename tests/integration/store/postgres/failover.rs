@@ -252,6 +252,24 @@ fn hosts_that_are_read_only_or_shutting_down_are_passed_over() {
 }
 
 #[test]
+fn a_dead_primary_is_named_alone() {
+    let primary = Postgres::start();
+    let store = TestStore::on_postgres(&primary);
+    let standby = primary.standby();
+    primary.kill();
+
+    let dead = format!("cannot reach 127.0.0.1:{}: ", primary.port());
+    let alive = format!("127.0.0.1:{} is read-only", standby.port());
+    let ports = [primary.port(), standby.port()];
+    for order in [ports, [ports[1], ports[0]]] {
+        let url = store.pg().url_over(&order);
+        let run = crate::support::turns::run(&url, &[]).job("true").run();
+        run.code(69).one_line(&[&dead, &alive]);
+    }
+    primary.start_again();
+}
+
+#[test]
 fn standby_that_pauses_its_replay_stops_no_job() {
     let primary = Postgres::start();
     let store = TestStore::on_postgres(&primary);

@@ -15,6 +15,24 @@ use crate::support::{PASSWORD, soak, turns, wait};
 /// Patroni elects no new leader before its lease of 20 s has expired.
 const ELECTION: Duration = Duration::from_secs(120);
 
+/// Returns the settings of the cluster: those of the manual, and short times.
+fn cluster_settings() -> serde_json::Value {
+    let mut settings = json!({
+        "ttl": 20, "loop_wait": 1, "retry_timeout": 5,
+        "postgresql": {"use_pg_rewind": true},
+    });
+
+    let manual = include_str!("../../../../docs/postgres.md");
+    let mut lines = manual.lines();
+    let command = lines.find_map(|line| line.strip_prefix("patronictl edit-config "));
+    for word in command.expect("the manual's command").split(' ') {
+        if let Some((name, value)) = word.split_once('=') {
+            settings[name] = value.parse().expect("a JSON value");
+        }
+    }
+    settings
+}
+
 struct Member {
     daemon: Daemon,
     port: u16,
@@ -32,11 +50,7 @@ impl Member {
             "etcd3": {"host": format!("127.0.0.1:{}", etcd.port())},
             "watchdog": {"mode": "off"},
             "bootstrap": {
-                "dcs": {
-                    "ttl": 20, "loop_wait": 1, "retry_timeout": 5,
-                    "synchronous_mode": true, "synchronous_mode_strict": true,
-                    "postgresql": {"use_pg_rewind": true},
-                },
+                "dcs": cluster_settings(),
                 "initdb": [{"encoding": "UTF8"}, "data-checksums"],
             },
             "postgresql": {

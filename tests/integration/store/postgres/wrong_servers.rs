@@ -147,3 +147,15 @@ fn a_certificate_without_its_key_is_refused_even_if_any_would_do() {
     assert_eq!(received, "");
     output.code(78).one_line(&["its certificate"]);
 }
+
+/// A proxy that speaks only TLS answers the request for TLS with an alert.
+#[test]
+fn a_failed_login_names_direct_tls_if_the_url_asks_for_it() {
+    const ALERT: &[u8] = b"\x15\x03\x01\x00\x02\x02\x46";
+    let direct = printed_after("sslmode=require&sslnegotiation=direct", ALERT);
+    direct
+        .code(69)
+        .one_line(&["does not support sslnegotiation=direct"]);
+    let usual = printed_after("sslmode=require&sslnegotiation=postgres", ALERT);
+    usual.code(69).one_line(&["whose port is usually 5432"]);
+}

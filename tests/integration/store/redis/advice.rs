@@ -1,6 +1,6 @@
 //! The advice for a Redis that is unsuitable for locks.
 
-use super::{independent, replica_of, url};
+use super::{SETTLE, independent, replica_of, url};
 use crate::support::PASSWORD;
 use crate::support::redis::{Redis, quorum};
 use crate::support::turns::{dblock, run};
@@ -52,6 +52,12 @@ fn the_doctor_sees_what_is_unsafe() {
         assert_eq!(severities(&url, "replicas"), [severity], "{count}");
     }
     assert_eq!(severities(&url, "writable"), ["ok"]);
+    // Only the primary has replicas.
+    assert_eq!(severities(&url, "restarts"), ["warning", "ok"]);
+    let long = url.replace(SETTLE, "settle=20s");
+    assert_eq!(severities(&long, "restarts"), ["ok", "ok"]);
+    let doctor = dblock(&long).args(["doctor", "--json"]).run();
+    assert!(doctor.text().contains("even a planned failover"));
     let () = replicas[0].ask("CONFIG SET maxmemory-policy allkeys-lru");
     assert_eq!(severities(&url, "eviction"), ["ok", "warning"]);
     let () = replicas[0].ask("CONFIG SET maxmemory 1gb");

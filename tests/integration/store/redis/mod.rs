@@ -1,6 +1,7 @@
 //! What happens to locks when Redis loses data.
 
 mod advice;
+mod replicas;
 mod sentinel;
 
 use std::path::Path;

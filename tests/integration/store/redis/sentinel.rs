@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use super::replicas::{await_replicas, every_write_reaches_the_new_primary};
 use super::{SETTLE, await_renewal, follow, gated, replica_of, url};
 use crate::support::redis::Redis;
 use crate::support::turns::{dblock, let_go};
@@ -22,10 +23,9 @@ fn servers(settle: &str) -> ([Redis; 3], String) {
     (servers, url)
 }
 
-/// Checks that a job keeps its lock when `fault` hits the primary, which is the first host.
-fn a_job_outlives(fault: impl Fn(&Redis, &Redis)) {
-    let ((servers, url), files) = (servers("30s"), cleanup::directory());
-    let sentinels = [(); 3].map(|()| servers[0].sentinel());
+/// Starts three Sentinels, and waits until they know each other and both replicas.
+fn sentinels(primary: &Redis) -> [Redis; 3] {
+    let sentinels = [(); 3].map(|()| primary.sentinel());
     for sentinel in &sentinels {
         wait::within(TIMEOUT, "the Sentinels to know everybody", || {
             let known: HashMap<String, String> = sentinel.ask("SENTINEL MASTER locks");
@@ -33,15 +33,27 @@ fn a_job_outlives(fault: impl Fn(&Redis, &Redis)) {
             wait::check(all, format!("{known:?}"))
         });
     }
+    sentinels
+}
+
+/// Waits until the Sentinel has promoted one of these replicas.
+fn promoted<'a>(sentinel: &Redis, replicas: &'a [Redis]) -> &'a Redis {
+    wait::within(TIMEOUT, "a failover", || {
+        let (_, port): (String, u16) = sentinel.ask("SENTINEL GET-MASTER-ADDR-BY-NAME locks");
+        let new = replicas.iter().find(|server| server.port() == port);
+        new.ok_or_else(|| sentinel.log())
+    })
+}
+
+/// Checks that a job keeps its lock when `fault` hits the primary, which is the first host.
+fn a_job_outlives(fault: impl Fn(&Redis, &Redis)) {
+    let ((servers, url), files) = (servers("30s"), cleanup::directory());
+    let sentinels = sentinels(&servers[0]);
     let run = || dblock(&url).args(["run", "--key", "k", "--ttl", "30s"]);
     let mut holder = run().job(&gated(files.path())).start();
     holder.job();
     fault(&servers[0], &sentinels[0]);
-    let primary = wait::within(TIMEOUT, "a failover", || {
-        let (_, port): (String, u16) = sentinels[0].ask("SENTINEL GET-MASTER-ADDR-BY-NAME locks");
-        let new = servers[1..].iter().find(|server| server.port() == port);
-        new.ok_or_else(|| holder.facts())
-    });
+    let primary = promoted(&sentinels[0], &servers[1..]);
     for _ in 0..2 {
         await_renewal(primary, &holder);
         let second = run().job("echo two").run();
@@ -68,6 +80,22 @@ fn a_job_outlives_a_primary_that_hangs() {
 #[ignore = "takes half a minute; tests/matrix redis"]
 fn a_job_outlives_a_failover_on_request() {
     a_job_outlives(|_, sentinel| sentinel.ask("SENTINEL FAILOVER locks"));
+}
+
+#[test]
+#[ignore = "takes a minute; tests/matrix redis"]
+fn every_write_outlasts_a_failover_on_request() {
+    let (servers, url) = servers("30s");
+    let sentinels = sentinels(&servers[0]);
+
+    every_write_reaches_the_new_primary(&url, || {
+        let () = sentinels[0].ask("SENTINEL FAILOVER locks");
+        let primary = promoted(&sentinels[0], &servers[1..]);
+        await_replicas(&servers[0], 0);
+        let old: String = servers[0].ask("INFO replication");
+        assert!(old.contains("role:master"), "it takes no writes: {old}");
+        primary
+    });
 }
 
 /// The old primary keeps one replica for longer than the new one settles.
