@@ -15,6 +15,9 @@ const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 /// How long the next host may take to begin a job that another host could not start.
 const TAKEOVER: Duration = Duration::from_secs(60);
 
+/// The longest time for which a page waits to see whether a job's next start comes.
+const NEXT_START: Duration = Duration::from_secs(5 * 60);
+
 pub(super) enum KeyCondition {
     /// The key has trouble that is worth an alert.
     Firing(Alert),
@@ -83,6 +86,34 @@ impl KeyCondition {
             output: overview.output_for(key, diagnosis).cloned(),
             ..Alert::new(restated)
         })
+    }
+
+    /// Leaves a frequent job undecided after one due time without a start, until the next due time is
+    /// past its grace too. A short restart of the store costs such a start, and no round sees it.
+    pub(super) fn unless_next_start_is_near(self, facts: Facts<'_>) -> Self {
+        let (Self::Firing(alert), Some(schedule)) = (&self, facts.schedule) else {
+            return self;
+        };
+
+        let job = &schedule.job;
+        let lost = job.due_at();
+        let period = job.next_due(lost).since(lost);
+        if period > NEXT_START || job.was_due_after(lost) {
+            return self;
+        }
+
+        // Hosts wait for half a period, so a run that has begun later is that of the next due time.
+        let halfway = (lost + period / 2).unix_millis();
+        let is_next_run = |row: &Holder| row.is_running() && row.acquired_at > Some(halfway);
+        let was_not_started = match alert.kind() {
+            DiagnosisKind::NotTried => true,
+            DiagnosisKind::Late => facts.obstacle().is_some_and(is_next_run) && !facts.has_failed(),
+            _ => false,
+        };
+        if was_not_started {
+            return Self::Undecided;
+        }
+        self
     }
 
     pub(super) fn severity(&self) -> Option<AlertSeverity> {

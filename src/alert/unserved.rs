@@ -47,6 +47,10 @@ pub(super) fn runs_to_read(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Quer
 /// them would be the first in a day.
 fn unexplained_since(facts: Facts<'_>, entry: &LedgerEntry) -> Option<StoreTime> {
     let (schedule, sent) = (facts.schedule?, entry.last_unserved().unwrap_or_default());
+    if !schedule.job.has_known_command() {
+        return None;
+    }
+
     let from = schedule.accounted_until()?.max(sent);
     let last = schedule.settled_after(from)?.last;
     (last.since(sent) >= SHORTEST_DAY && is_recent(last, schedule)).then_some(from)
@@ -77,8 +81,9 @@ fn settled_by_other_command(
     );
     let step = "unless that command has done its work, check why the job does not run";
     let diagnosis = Diagnosis::new(DiagnosisKind::Missed, &headline, step);
-    job.is_other_command(other)
-        .then_some((missed.last, diagnosis))
+    // A lease of `dblock acquire` or of the library may have no command to compare.
+    let differs = !other.command.is_empty() && job.is_other_command(other);
+    differs.then_some((missed.last, diagnosis))
 }
 
 fn skipped_by_long_run(facts: Facts<'_>, entry: &LedgerEntry) -> Option<(StoreTime, Diagnosis)> {

@@ -83,7 +83,9 @@ pub(super) fn follow_incident(
     incident.entry.release_hold();
     incident.forget_if_finished();
     let gap = NewGap::observe(&mut incident);
-    incident.advance(KeyCondition::of(overview, key, causes), gap.is_some());
+    let condition =
+        KeyCondition::of(overview, key, causes).unless_next_start_is_near(incident.facts);
+    incident.advance(condition, gap.is_some());
     let last_miss = gap.and_then(|gap| gap.notify(&mut incident));
     incident.forget_if_finished();
     if legacy::overlooks_open_due_time(incident.facts) {

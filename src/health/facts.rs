@@ -193,6 +193,17 @@ impl<'a> Facts<'a> {
         if has_recovered { None } else { Some(failed_at) }
     }
 
+    /// Returns when the last run has ended, by the history or the schedule, whichever is later.
+    pub(super) fn last_end(&self) -> Option<StoreTime> {
+        let ends = [
+            self.past.last.as_ref().and_then(|run| run.end_time()),
+            self.past.success.as_ref().map(|run| run.at),
+            self.schedule.and_then(|state| state.job.failed_at()),
+            self.success().map(|run| run.at),
+        ];
+        ends.into_iter().flatten().max()
+    }
+
     /// Returns whether the last run that has ended was a failure.
     pub(crate) fn has_failed(&self) -> bool {
         let in_schedule = self.schedule.and_then(|state| state.job.failed_at());

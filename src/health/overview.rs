@@ -12,7 +12,7 @@ use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
 use crate::records::{Ledger, Mark};
 use crate::schedule::ScheduleState;
-use crate::system::moment::HostTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// The state of some locks at one moment.
 #[derive(Debug, Default)]
@@ -118,6 +118,39 @@ impl Overview {
         let diagnosed =
             |key: &Key| diagnose(self.facts(key)).map(|diagnosis| (key.clone(), diagnosis));
         self.diagnoses = self.keys().into_iter().filter_map(diagnosed).collect();
+    }
+
+    /// Returns the keys in trouble whose last run has ended at `moment` or later.
+    pub(crate) fn troubled_keys_with_end_since(&self, moment: StoreTime) -> Vec<Key> {
+        let has_ended = |key: &&Key| self.facts(key).last_end() >= Some(moment);
+        self.diagnoses.keys().filter(has_ended).cloned().collect()
+    }
+
+    /// Replaces all that is known about some keys by a `newer` overview of those keys.
+    pub(crate) fn update(&mut self, keys: &[Key], mut newer: Self) {
+        let replaced = HashSet::<_>::from_iter(keys);
+        self.rows.retain(|row| !replaced.contains(&row.grant.key));
+        self.rows.append(&mut newer.rows);
+        self.schedules.retain(|it| !replaced.contains(it.job.key()));
+        self.schedules.append(&mut newer.schedules);
+        self.rows.sort_by(|a, b| a.grant.key.cmp(&b.grant.key));
+        self.schedules.sort_by(|a, b| a.job.key().cmp(b.job.key()));
+
+        for key in keys {
+            self.waiters.remove(key);
+            self.deadlocks.remove(key);
+            self.skips.remove(key);
+            self.pasts.remove(key);
+            self.outputs.remove(key);
+            self.diagnoses.remove(key);
+        }
+        self.waiters.extend(newer.waiters);
+        self.deadlocks.extend(newer.deadlocks);
+        self.skips.extend(newer.skips);
+        self.pasts.extend(newer.pasts);
+        self.outputs.extend(newer.outputs);
+        self.diagnoses.extend(newer.diagnoses);
+        self.unread = self.unread.take().or(newer.unread);
     }
 
     /// Returns the diagnoses, the most urgent first.

@@ -2,6 +2,8 @@
 //! key has no such record until a line limits its tries or has `--wait`, `--prefer` or `CRON_TZ`, a
 //! run is interrupted, or an overdue job gets new times.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::codec::{self, ROW_CHARS, is_default};
@@ -14,6 +16,9 @@ use crate::system::moment::{HostTime, StoreTime};
 
 /// The most entries in [`Repeats::begun`], and in [`Repeats::restarts`].
 const ENTRIES_MAX: usize = 3;
+
+/// Early starts that are no further apart than this share the range in [`Repeats::ahead`].
+const MERGED_WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// The most entries in [`Restart::notified`].
 const RECIPIENTS_MAX: usize = 12;
@@ -112,26 +117,25 @@ impl Repeats {
             .unwrap_or_default()
     }
 
-    /// Forgets all but the starts under `--at-most-once`, before the job is retired. A host may still
-    /// be waiting for that due time.
+    /// Forgets all but the last starts under `--at-most-once`, before the job is retired. A host may
+    /// still be waiting for that due time.
     pub(crate) fn retire(rows: &mut Rows, now: Now) {
-        let Self { begun, ahead, .. } = Self::read(rows);
+        let begun = Self::read(rows).begun;
         if begun.is_empty() {
             rows.remove(&REPEATS_SLOT);
         } else {
-            Self {
+            let kept = Self {
                 begun,
-                ahead,
                 ..Self::default()
-            }
-            .write(rows, now);
+            };
+            kept.write(rows, now);
         }
     }
 
     /// Writes the record unless it is stored already. An empty one keeps its row, because a deletion
     /// would cost a run another commit.
     pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
-        self.trim_begun_runs(now.store_time().taken_as_host_time());
+        keep_last(&mut self.begun, ENTRIES_MAX);
         keep_last(&mut self.restarts, ENTRIES_MAX);
         while codec::encode(&self).chars().count() > ROW_CHARS && !self.restarts.is_empty() {
             self.restarts.remove(0);
@@ -142,18 +146,78 @@ impl Repeats {
         codec::update_beside_schedule(rows, REPEATS_SLOT, &self, now);
     }
 
-    /// Forgets the oldest runs, but not the due times that hosts with a right clock have yet to start.
-    fn trim_begun_runs(&mut self, now: HostTime) {
-        let excess = self.begun.len().saturating_sub(ENTRIES_MAX);
-        for run in self
-            .begun
-            .drain(..excess)
-            .filter(|run| run.stamp.until > now)
-        {
-            let due = run.stamp.at;
-            let pending = self.ahead.filter(|(_, last)| *last > now);
-            let (first, last) = pending.unwrap_or((due, due));
+    /// Adds a run, and forgets the oldest ones, but not the due times that hosts with a right clock
+    /// have yet to start. `next_due` returns the due time after another.
+    pub(super) fn add_begun_run(
+        &mut self,
+        run: BegunRun,
+        now: HostTime,
+        next_due: impl Fn(HostTime) -> HostTime,
+    ) {
+        self.begun.push(run);
+
+        while self.begun.len() > ENTRIES_MAX {
+            let oldest = self.begun.remove(0);
+            if oldest.stamp.until > now {
+                self.add_early_start(oldest.stamp.at, now, &next_due);
+            }
+        }
+    }
+
+    /// Extends the range of early starts by a due time.
+    ///
+    /// All due times in the range count as started. If it reached from today to a start that was a
+    /// year early, the job would not run for that year. So of two starts that are far apart, only the
+    /// nearer one is kept.
+    fn add_early_start(
+        &mut self,
+        due: HostTime,
+        now: HostTime,
+        next_due: impl Fn(HostTime) -> HostTime,
+    ) {
+        let Some((first, last)) = self.ahead.filter(|(_, last)| *last > now) else {
+            self.ahead = Some((due, due));
+            return;
+        };
+
+        let reach = |from: HostTime| next_due(from).max(from + MERGED_WITHIN);
+        if reach(due) < first {
+            self.ahead = Some((due, due));
+        } else if due <= reach(last) {
             self.ahead = Some((first.min(due), last.max(due)));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR: i64 = 3_600_000;
+
+    /// Returns the range, in hours, after early starts for these hours of a job with this period.
+    fn range_after(period: i64, hours: &[i64]) -> Option<(i64, i64)> {
+        let mut repeats = Repeats::default();
+        let next_due = |due: HostTime| due.plus_millis(period * HOUR);
+        for hour in hours {
+            let due = HostTime::from_unix_millis(hour * HOUR);
+            repeats.add_early_start(due, HostTime::EPOCH, next_due);
+        }
+        let (first, last) = repeats.ahead?;
+        Some((first.unix_millis() / HOUR, last.unix_millis() / HOUR))
+    }
+
+    #[test]
+    fn early_starts_merge_if_they_are_neighbours_or_within_a_day() {
+        assert_eq!(range_after(1, &[30, 54, 6]), Some((6, 54)));
+        assert_eq!(range_after(168, &[336, 504, 168]), Some((168, 504)));
+    }
+
+    #[test]
+    fn of_two_early_starts_that_are_far_apart_the_nearer_is_kept() {
+        assert_eq!(range_after(1, &[8760, 5]), Some((5, 5)));
+        assert_eq!(range_after(1, &[5, 6, 8760]), Some((5, 6)));
+        assert_eq!(range_after(1, &[5, 30]), Some((5, 5)));
+        assert_eq!(range_after(168, &[168, 504]), Some((168, 168)));
     }
 }

@@ -175,10 +175,16 @@ impl JobRecords {
         ahead.is_some_and(|(first, last)| (first..=last).contains(&due))
     }
 
-    /// Records a run with `--at-most-once` before its job begins.
-    pub(crate) fn add_only_run(&mut self, run: BegunRun) {
+    /// Records a run with `--at-most-once` before its job begins. `next_due` returns the due time after
+    /// another.
+    pub(crate) fn add_only_run(
+        &mut self,
+        run: BegunRun,
+        now: HostTime,
+        next_due: impl Fn(HostTime) -> HostTime,
+    ) {
         if !self.repeats.begun.iter().any(|it| it.start == run.start) {
-            self.repeats.begun.push(run);
+            self.repeats.add_begun_run(run, now, next_due);
         }
     }
 

@@ -156,11 +156,14 @@ impl ScheduledJob {
                 .set_preferred_host(due.policy.preferred_host.clone());
         }
         if due.policy.at_most_once {
-            self.records.add_only_run(BegunRun {
+            let run = BegunRun {
                 stamp: due.stamp(),
                 start: due.identity.id,
                 host: due.host().to_owned(),
-            });
+            };
+            let next_due = |after| Due::starting_at(due.every.clone(), after).next;
+            self.records
+                .add_only_run(run, self.now.taken_as_host_time(), next_due);
         }
         if self.records.has_begun(due, token) {
             return;
@@ -215,20 +218,53 @@ mod tests {
         }
     }
 
+    /// Starts an hourly job with `--at-most-once` at `hour`, on a host whose clock shows `due_hour`.
+    /// Returns whether it runs.
+    fn runs_at_most_once(key: &mut TestKey, host: &str, due_hour: u32, hour: u32) -> bool {
+        let mut due = crate::schedule::fixtures::start(host, "report", due_hour * 60);
+        (due.policy.at_most_once, due.identity.id) = (true, hour.into());
+        let answer = key.check_in(&due, Stage::Arriving, hour * 60);
+        if answer.skip_reason.is_none() {
+            key.check_in(&answer.due, Stage::Granted(Token(hour.into())), hour * 60);
+            let lease = crate::schedule::fixtures::lease(hour.into(), 0);
+            key.check_out(&lease, 0, &answer.due, hour * 60);
+        }
+        answer.skip_reason.is_none()
+    }
+
+    #[test]
+    fn a_clock_that_was_a_year_ahead_and_a_second_slip_cost_one_due_time() {
+        let mut key = TestKey::default();
+        let mut runs = |host, due_hour, hour| runs_at_most_once(&mut key, host, due_hour, hour);
+        assert!(runs("fast", 8760, 1));
+        assert!((2..=6).all(|hour| runs("web-1", hour, hour)));
+
+        // Two weeks later, the store no longer remembers the wrong clock.
+        assert!((340..=341).all(|hour| runs("web-1", hour, hour)));
+        assert!(runs("fast", 347, 342));
+
+        let skipped = Vec::from_iter((343..=380).filter(|hour| !runs("web-1", *hour, *hour)));
+        assert_eq!(skipped, [347]);
+    }
+
+    #[test]
+    fn retiring_a_job_forgets_its_early_starts_but_not_its_last_ones() {
+        let mut key = TestKey::default();
+        for (host, due_hour, hour) in [("fast", 20, 1), ("a", 2, 2), ("a", 3, 3), ("a", 4, 4)] {
+            assert!(runs_at_most_once(&mut key, host, due_hour, hour));
+        }
+
+        crate::records::Repeats::retire(&mut key.rows, crate::schedule::fixtures::now(245));
+        crate::records::retire(&mut key.rows);
+
+        assert!(!runs_at_most_once(&mut key, "b", 4, 5));
+        assert!(runs_at_most_once(&mut key, "b", 20, 20));
+    }
+
     #[test]
     fn what_a_fast_clock_has_started_under_at_most_once_is_not_started_again() {
         let mut key = TestKey::default();
-        let mut runs = |host, due_hour: u32, hour: u32| {
-            let mut due = crate::schedule::fixtures::start(host, "report", due_hour * 60);
-            (due.policy.at_most_once, due.identity.id) = (true, hour.into());
-            let answer = key.check_in(&due, Stage::Arriving, hour * 60);
-            if answer.skip_reason.is_none() {
-                key.check_in(&answer.due, Stage::Granted(Token(hour.into())), hour * 60);
-                let lease = crate::schedule::fixtures::lease(hour.into(), 0);
-                key.check_out(&lease, 0, &answer.due, hour * 60);
-            }
-            answer.skip_reason.is_none()
-        };
+        let mut runs = |host, due_hour, hour| runs_at_most_once(&mut key, host, due_hour, hour);
         assert!((1..=5).all(|hour| runs("fast", hour + 10, hour)));
         let hours = Vec::from_iter((6..=17).filter(|hour| runs("web-1", *hour, *hour)));
         assert_eq!(hours, [6, 7, 8, 9, 10, 16, 17]);

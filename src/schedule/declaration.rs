@@ -35,6 +35,8 @@ pub(crate) struct DeclaredJob {
     pub every: Every,
     /// The job's calendar in each other zone that cron may use.
     pub in_other_zones: Vec<Calendar>,
+    /// Whether `--every` names its zone, so that nothing is guessed from the declaring machine.
+    pub names_zone: bool,
     pub grace: Option<Duration>,
     /// The value of `--wait`.
     pub latest_start: Option<Duration>,
@@ -74,8 +76,8 @@ impl DeclaredJob {
 
     /// Returns the calendar in a new zone, or `None` to keep the stored zone. The stored zone stays
     /// if the crontab's possible zones include it and have not changed. Otherwise the zone in which
-    /// the job is due last wins, to avoid a false alarm. That may be the stored zone too, because
-    /// the crontab may be declared from a machine in another zone.
+    /// the job is due last wins, to avoid a false alarm. Unless `--every` names the zone, that may be
+    /// the stored zone too, because the crontab may be declared from a machine in another zone.
     fn zone_that_replaces(
         &self,
         stored: &Calendar,
@@ -88,7 +90,8 @@ impl DeclaredJob {
                 .records
                 .was_declared_in_other_zones(self.zones_checksum());
         let due_last = self.calendars().max_by_key(|it| next(it))?;
-        (!still_holds && next(due_last) > next(stored)).then(|| due_last.clone())
+        let is_safe = self.names_zone || next(due_last) > next(stored);
+        (!still_holds && is_safe).then(|| due_last.clone())
     }
 }
 
@@ -194,6 +197,7 @@ mod tests {
         DeclaredJob {
             every: Every::Calendar(calendar.parse().expect("a calendar")),
             in_other_zones: Vec::new(),
+            names_zone: false,
             grace: None,
             latest_start: None,
         }
@@ -362,6 +366,17 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "runner", IN_INDIA, 70);
         assert_eq!(key.state(70).job.due_at(), at(120));
+    }
+
+    #[test]
+    fn a_zone_that_every_names_counts_at_once_even_if_it_is_due_sooner() {
+        let mut key = TestKey::with_successes(&[60]);
+        let named = DeclaredJob {
+            names_zone: true,
+            ..job(IN_INDIA)
+        };
+        declare_job(&mut key, "runner", &named, 70);
+        assert_eq!(key.state(70).job.due_at(), at(90));
     }
 
     #[test]

@@ -10,6 +10,11 @@ use crate::records::journal::Missed;
 use crate::system::moment::StoreTime;
 
 impl ScheduledJob {
+    /// Returns whether the job has had a scheduled run. A declaration does not record the command.
+    pub(crate) fn has_known_command(&self) -> bool {
+        self.records.last_run().is_some()
+    }
+
     /// Returns whether a command differs from that of the last scheduled run, or there has been no such run.
     pub(crate) fn is_other_command(&self, who: &Claimant) -> bool {
         let last_run = self.records.last_run();

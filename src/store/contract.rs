@@ -198,6 +198,17 @@ pub trait Store: Debug + Send {
         Err(StoreError::not_offered("a history"))
     }
 
+    /// Like `history_page`, but the query's host is only a preselection. The page has at least the
+    /// entries of each host whose name has the same first label, in any case.
+    #[doc(hidden)]
+    fn history_page_of_similar_hosts(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        let of_all_hosts = Query {
+            host: None,
+            ..query.clone()
+        };
+        self.history_page(&of_all_hosts, span)
+    }
+
     /// Returns the last `per_key` entries and successes of each of these keys that has any.
     /// A key whose last entries were all released by hand has no successes.
     fn recent(&mut self, _keys: &[Key], _per_key: u32) -> Result<HashMap<Key, Recent>> {

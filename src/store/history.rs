@@ -27,6 +27,14 @@ impl Retention {
     }
 }
 
+/// How [`Query::host`](crate::lock::Query::host) selects entries.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum HostMatch {
+    Exact,
+    /// By the part of the name before its first dot, in any case.
+    FirstLabel,
+}
+
 /// The part of the history that a reader has yet to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -12,7 +12,7 @@ use super::answers::{Connected, Initialized, Page, Swept, Waited};
 use super::contract::{Canceller, Store};
 use super::error::{Result, StoreError};
 use super::finding::Finding;
-use super::history::{HistoryPage, Recent, Retention, RunContext, Span};
+use super::history::{HistoryPage, HostMatch, Recent, Retention, RunContext, Span};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Acquired, Claimant, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
@@ -91,7 +91,7 @@ pub(super) trait History {
     fn record(&mut self, entry: &Entry) -> Result<()>;
     fn has_found_history_full(&mut self) -> bool;
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>>;
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage>;
+    fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage>;
     fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>>;
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>>;
     fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()>;
@@ -250,7 +250,11 @@ impl<B: Backend> Store for B {
     }
 
     fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        require_history(self)?.history_page(query, span)
+        require_history(self)?.history_page(query, span, HostMatch::Exact)
+    }
+
+    fn history_page_of_similar_hosts(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        require_history(self)?.history_page(query, span, HostMatch::FirstLabel)
     }
 
     fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {

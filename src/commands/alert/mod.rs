@@ -26,13 +26,16 @@ use crate::lock::{Holder, Key, Now, State};
 use crate::output;
 use crate::store::{self, StoreError};
 use crate::system::clock::{self, Tick};
-use crate::system::moment::HostTime;
+use crate::system::moment::{HostTime, StoreTime};
 use crate::views::alert::Message;
 
 const RETRY: Duration = Duration::from_secs(2);
 
 /// How long to wait while other hosts notify the same recipient.
 const TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The end of a run is dated before its commit, which may take as long as any call of a lease.
+const LONGEST_COMMIT: Duration = Duration::from_secs(10);
 
 pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Error> {
     let console = session.console;
@@ -192,6 +195,7 @@ impl Host {
             // Read again, because what to read depends on the host's memory.
             return self.read_and_plan(round, filter);
         }
+        self.read_fresh_ends_again(&mut overview, stored.now)?;
         if let Some(keys) = round.runs_to_read(&overview)? {
             read_runs(&mut self.session, &keys, &mut overview)?;
         }
@@ -212,6 +216,24 @@ impl Host {
             in_use: &in_use,
         };
         Ok(round.plan(reading, clock::host_time()))
+    }
+
+    /// Reads those keys again whose runs have ended since the round `began`. The leases, the schedules
+    /// and the history are read one after another, so such an end may be in only one of them.
+    ///
+    /// A key is read twice at most. Otherwise a job that fails again and again could go unreported.
+    fn read_fresh_ends_again(
+        &mut self,
+        overview: &mut Overview,
+        began: StoreTime,
+    ) -> Result<(), Error> {
+        let keys = overview.troubled_keys_with_end_since(began - LONGEST_COMMIT);
+        if !keys.is_empty() {
+            let filter = RowFilter::of_keys(keys.clone());
+            let newer = read_overview_with_output(&mut self.session, &filter)?;
+            overview.update(&keys, newer);
+        }
+        Ok(())
     }
 
     /// Inherits the `HostMemory` saved for the store's former address. Returns whether one was

@@ -55,6 +55,7 @@ fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     let mut declared = DeclaredJob {
         every: job.every.clone(),
         in_other_zones: Vec::new(),
+        names_zone: false,
         grace: job.grace,
         latest_start: job.wait,
     };
@@ -66,6 +67,8 @@ fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     if let Some(name) = &job.cron_tz {
         without_zone.remove_zone(name);
     }
+    declared.names_zone = without_zone.has_named_zone();
+
     let (ignoring, obeying) = (without_zone.or_in(host_zone), calendar.or_in(host_zone));
     let now = clock::host_time();
     declared.every = Every::Calendar(if ignoring.next(now) > obeying.next(now) {

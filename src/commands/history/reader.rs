@@ -40,8 +40,6 @@ impl Scope {
     /// Returns the query to send to the store, which keeps operators' commands under separate keys.
     fn stored_query(self, query: &Query) -> Query {
         let mut stored = query.clone();
-        // A store compares names exactly, but a person may leave out the domain.
-        stored.host = None;
         if self == Self::LeasesAndCommands {
             let of_commands = query.keys.iter().map(Entry::key_of_commands);
             stored.keys.extend(of_commands);
@@ -71,7 +69,10 @@ pub(super) fn read(
     query: &Query,
     scope: Scope,
 ) -> Result<Vec<Entry>, StoreError> {
-    let mut entries = store.history(&scope.stored_query(query))?;
+    let mut stored = scope.stored_query(query);
+    // This call compares names exactly, but a person may leave out the domain.
+    stored.host = None;
+    let mut entries = store.history(&stored)?;
     scope.apply(query, &mut entries);
     Ok(entries)
 }
@@ -84,13 +85,13 @@ fn read_page(
 ) -> Result<HistoryPage, Error> {
     let limit = query.limit as usize;
     let mut stored = scope.stored_query(query);
-    let mut page = session.ask(|store| store.history_page(&stored, span))?;
+    let mut page = session.ask(|store| store.history_page_of_similar_hosts(&stored, span))?;
     let was_full = page.entries.len() >= limit;
     scope.apply(query, &mut page.entries);
     if was_full && page.entries.len() < limit {
         // Filtered-out entries have used up part of the limit, so read again without one.
         stored.limit = u32::MAX;
-        page = session.ask(|store| store.history_page(&stored, span))?;
+        page = session.ask(|store| store.history_page_of_similar_hosts(&stored, span))?;
         scope.apply(query, &mut page.entries);
         let excess = page.entries.len().saturating_sub(limit);
         page.entries.drain(..excess);

@@ -119,6 +119,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                 let job = DeclaredJob {
                     every: Every::Calendar("CRON_TZ=UTC 30 * * * *".parse().expect("a calendar")),
                     in_other_zones: Vec::new(),
+                    names_zone: false,
                     grace: None,
                     latest_start: None,
                 };

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Connection;
 use crate::lock::{Ends, Entry, Grant, HOUR, Key, Query, Skip, Skips, millis};
+use crate::store::history::HostMatch;
 use crate::store::parts::History;
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
 
@@ -30,8 +31,12 @@ impl History for Connection {
         Ok(entries)
     }
 
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        let mut entries = self.history(query)?;
+    fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
+        let mut query = query.clone();
+        if let HostMatch::FirstLabel = host {
+            query.host = None;
+        }
+        let mut entries = self.history(&query)?;
         entries.retain(|entry| (Some(span.from)..=Some(span.to)).contains(&entry.ended_at));
         Ok(HistoryPage {
             entries,

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use crate::lock::{Grant, Key, Owner, Row, schedule_slots, to_millis};
+use crate::store::history::HostMatch;
 
 /// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]
@@ -111,6 +112,22 @@ impl Dialect {
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
         let slots = Vec::from_iter(schedule_slots().map(|slot| slot.to_string())).join(",");
         format!("slot IN ({slots}) AND {}", self.of_keys(key))
+    }
+
+    /// Matches the history entries of a host.
+    pub(super) fn of_host(&self, name: &str, how: HostMatch) -> String {
+        let label = name.split('.').next().unwrap_or_default().to_lowercase();
+        match how {
+            HostMatch::Exact => format!("host={}", self.text(name)),
+            // SQLite knows the case of no other letters.
+            HostMatch::FirstLabel if !label.is_ascii() => "TRUE".to_owned(),
+            HostMatch::FirstLabel => {
+                let alone = self.text(&label);
+                let with_dot = self.text(&format!("{label}."));
+                let length = label.len() + 1;
+                format!("LOWER(SUBSTR(host,1,{length})) IN ({alone},{with_dot})")
+            }
+        }
     }
 
     /// Matches a row that has the same note as this one.

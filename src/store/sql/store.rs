@@ -14,6 +14,7 @@ use crate::lock::{End, Entry, Grant, Key, Now, Query, Released, Skip, Skips, ret
 use crate::records::Mark;
 use crate::schedule::{self, ScheduleState};
 use crate::store::StoreError::{Denied, Schema, Transient};
+use crate::store::history::HostMatch;
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
@@ -262,11 +263,11 @@ impl<S: SqlStore> History for S {
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
-        self.client().history(query, Span::ALL)
+        self.client().history(query, Span::ALL, HostMatch::Exact)
     }
 
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        self.client().history_page(query, span)
+    fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
+        self.client().history_page(query, span, host)
     }
 
     fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {

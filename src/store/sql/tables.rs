@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
+use crate::store::history::HostMatch;
 use crate::store::{
     Finding, GROWTH, HistoryPage, Page, Recent, Result, Retention, RunContext, SWEEP, Span, Swept,
     TRIMMING,
@@ -60,8 +61,8 @@ pub(crate) trait Tables {
     }
 
     /// Reads the latest matching entries of a span, in the order of their ends.
-    fn history(&mut self, query: &Query, span: Span) -> Result<Vec<Entry>> {
-        let select = |keys| latest(self, keys, query, span);
+    fn history(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<Vec<Entry>> {
+        let select = |keys| latest(self, keys, query, span, host);
         let queries = if Self::READS_KEY_BY_KEY {
             lanes(query).map(select).collect()
         } else {
@@ -76,7 +77,7 @@ pub(crate) trait Tables {
 
     /// Reads a page. Its size counts the rows that are examined, not those that match:
     /// a search for something rare would otherwise outlast the time limit of a call.
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+    fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
         let order = if span.backwards { "DESC" } else { "ASC" };
         let share = PAGE.div_ceil(query.keys.len().max(1));
         let edge = |keys| {
@@ -85,7 +86,7 @@ pub(crate) trait Tables {
         };
         let edges: Vec<_> = lanes(query).map(edge).collect();
         let (page, rest) = span.split(self.select(&edges, |row| row.number("ended_at"))?);
-        let entries = self.history(query, page)?;
+        let entries = self.history(query, page, host)?;
         Ok(HistoryPage { entries, rest })
     }
 
@@ -98,7 +99,7 @@ pub(crate) trait Tables {
         };
         let mut entries = Vec::new();
         for keys in keys.chunks(BATCH) {
-            let select = |key| latest(self, key, &query, Span::ALL);
+            let select = |key| latest(self, key, &query, Span::ALL, HostMatch::Exact);
             let queries: Vec<_> = keys.chunks(1).map(select).collect();
             entries.extend(self.select(&queries, |row| row.entry())?);
         }
@@ -247,10 +248,16 @@ fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Spa
 }
 
 /// Selects the latest entries of `keys` that match the rest of a query.
-fn latest<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Span) -> String {
+fn latest<T: Tables + ?Sized>(
+    tables: &T,
+    keys: &[Key],
+    query: &Query,
+    span: Span,
+    host: HostMatch,
+) -> String {
     let mut from = within(tables, keys, query, span);
-    if let Some(host) = &query.host {
-        from += &format!(" AND host={}", T::SQL.text(host));
+    if let Some(name) = &query.host {
+        from += &format!(" AND {}", T::SQL.of_host(name, host));
     }
     let ended = ended(query.ends);
     let limit = query.limit;

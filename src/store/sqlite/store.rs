@@ -20,6 +20,7 @@ use crate::lock::{
 };
 use crate::records::{self, Mark};
 use crate::schedule::{self, ScheduleState};
+use crate::store::history::HostMatch;
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
 use crate::store::sql::{Result, Tables};
@@ -338,11 +339,11 @@ impl History for SqliteStore {
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
-        self.read(|tx| tx.history(query, Span::ALL))
+        self.read(|tx| tx.history(query, Span::ALL, HostMatch::Exact))
     }
 
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        self.read(|tx| tx.history_page(query, span))
+    fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
+        self.read(|tx| tx.history_page(query, span, host))
     }
 
     fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {

@@ -6,11 +6,13 @@
 //!
 //! This module must not decide when to send signals.
 
+mod access;
 mod roster;
 mod signalling;
 mod tree;
 mod waiting;
 
+pub(crate) use self::access::SignalAccess;
 pub(crate) use self::roster::Roster;
 pub use self::signalling::{Scope, await_end, kill_children, kill_descendants, signal};
 pub(crate) use self::signalling::{kill_round, signal_all};

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use crate::support::faketime::FalseClock;
 use crate::support::fleet::{Change, Fleet, NIGHTLY, ran};
@@ -10,6 +11,7 @@ use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
+use crate::support::wait;
 
 const QUARTERLY: &str = "--every '*/15 * * * *'";
 const NOTHING: [&str; 0] = [];
@@ -666,4 +668,106 @@ fn the_page_lists_the_runs_that_an_outage_has_cost() {
         &["no success for the due times from", "01:15", "01:30"],
         &["No failure is recorded"],
     );
+}
+
+#[test]
+fn one_lost_start_of_a_frequent_job_is_a_warning_and_two_are_a_page() {
+    const EACH_MINUTE: &str = "--every '* * * * *'";
+    let site = Site::new();
+    site.run("01-04 10:02", EACH_MINUTE);
+    site.run("01-04 10:03", EACH_MINUTE);
+
+    // The round is a little faster than the start at 10:05.
+    assert_eq!(site.kinds("01-04 10:05"), NOTHING);
+    site.0.dblock("status --check").code(2);
+    let metrics = site.0.dblock("metrics");
+    assert_says(metrics.text(), &["dblock_key_severity{key=\"job\"} 3"], &[]);
+    site.run("01-04 10:05", EACH_MINUTE);
+    site.only("01-04 10:06", "missed warning job");
+
+    site.only("01-04 10:08", "trouble critical job");
+}
+
+#[test]
+fn one_lost_start_is_no_page_while_the_next_run_is_going_on() {
+    const OPTIONS: &str = "--every '*/5 * * * *' --ttl 1h";
+    let site = Site::new();
+    site.run("01-04 10:00", OPTIONS);
+    let gate = site.0.store.gate();
+    let job = format!("echo $$; {}", gate.wait());
+    let mut next_run = site.0.at("01-04 10:10").cron(OPTIONS, &job);
+    next_run.job();
+
+    assert_eq!(site.kinds("01-04 10:11"), NOTHING);
+
+    gate.open();
+    next_run.wait().code(0);
+    site.only("01-04 10:12", "missed warning job");
+}
+
+#[test]
+fn a_declared_job_that_runs_without_every_is_not_called_another_command() {
+    let site = Site::new();
+    let entry = format!("0 2 * * * dblock run {NIGHTLY} --key job -- sh -c 'echo ran'\n");
+    let declare = site.0.at("01-04 12:00").shell("dblock crontab --declare");
+    declare.stdin(&entry).run().code(0);
+
+    for day in 5..=7 {
+        site.run(&format!("01-0{day} 03:00"), "");
+        assert_eq!(site.kinds(&format!("01-0{day} 06:00")), NOTHING);
+    }
+}
+
+#[test]
+fn a_declaration_with_another_zone_in_every_moves_the_alarm_at_once() {
+    let site = Site::new();
+    site.run(
+        "01-04 08:00",
+        "--every 'CRON_TZ=America/New_York 0 2 * * *'",
+    );
+    let entry = "0 2 * * * dblock run --every 'CRON_TZ=Europe/Berlin 0 2 * * *' --key job -- job\n";
+    let declare = site.0.at("01-04 13:00").shell("dblock crontab --declare");
+    declare.stdin(entry).run().code(0);
+
+    site.only("01-05 04:00", "trouble critical job");
+}
+
+/// The program is missing on one host, and another host has a minute to take over.
+#[test]
+fn a_run_that_ends_between_any_two_reads_of_a_round_is_judged_as_if_it_had_ended_before() {
+    let store = TestStore::on_one_server();
+    let (url, proxy) = store.proxy();
+    proxy.delay_answers(Duration::from_millis(20));
+    let alert = |key: &str| {
+        let alert = store.dblock().env("DBLOCK_URL", &url);
+        alert.args(["alert", "--match", key]).start()
+    };
+    let command =
+        |key: &str| format!("dblock run --every '0 0 * * *' --grace 1d --key {key} -- ./absent");
+    let declare = |key: &str| {
+        let entry = format!("0 0 * * * {}\n", command(key));
+        let call = store.dblock().args(["crontab", "--declare"]);
+        call.stdin(&entry).run().code(0);
+    };
+    declare("first");
+    alert("first").wait().code(0).stdout("");
+
+    for reads in 1..=proxy.round_trips() {
+        let key = format!("job-{reads}");
+        declare(&key);
+        let before = proxy.round_trips();
+        let round = alert(&key);
+        wait::until("the round to get that far", || {
+            let has_ended = !round.process().is_alive();
+            wait::check(
+                has_ended || proxy.round_trips() >= before + reads,
+                round.facts(),
+            )
+        });
+
+        proxy.hold();
+        store.shell(&command(&key)).run().code(127);
+        proxy.pass();
+        round.wait().code(0).stdout("");
+    }
 }

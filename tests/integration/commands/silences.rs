@@ -96,11 +96,9 @@ fn a_job_that_outgrows_its_hour_warns_once_a_week() {
 }
 
 #[test]
-fn another_command_does_not_hide_that_a_declared_job_never_starts() {
+fn another_command_is_reported_once_although_an_earlier_version_removes_the_record() {
     let fleet = Fleet::embedded();
-    let declare =
-        format!("crontab --declare <<END\n0 2 * * * dblock run {NIGHTLY} --key $K -- false\nEND");
-    fleet.at("01-04 12:00").dblock(&declare).code(0);
+    assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
     fleet
         .at("01-05 06:30")
         .dblock("run --key $K -- true")

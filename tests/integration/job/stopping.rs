@@ -6,6 +6,7 @@ use nix::sys::signal::Signal::{SIGHUP, SIGKILL, SIGSTOP, SIGTERM};
 
 use crate::support::dblock::{Dblock, PROGRAM};
 use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, wait};
 
@@ -131,4 +132,40 @@ fn only_the_inner_dblock_signals_its_job_unless_it_ignores_the_signal() {
         assert_ends(running, 0, expected);
         store.assert_free("inner");
     }
+}
+
+/// Runs a job below two dblocks, stops the outer one, and checks that the job can clean up.
+fn assert_inner_job_is_asked_to_stop(store: &TestStore, inner_dblock: &str) {
+    // The job does not inherit a blocked signal for good.
+    let job = r#"use POSIX; $| = 1; $SIG{TERM} = sub { print "cleaned\n"; exit };
+        sigprocmask SIG_SETMASK, POSIX::SigSet->new; print "$$\n"; sleep 60"#;
+    let script =
+        format!("exec dblock run --key outer --kill-after 30s -- {inner_dblock} perl -e \"$JOB\"");
+    let mut running = store.shell(&script).env("JOB", job).start();
+    running.job();
+
+    running.signal(SIGTERM);
+    let output = running.wait();
+    assert!(output.text().ends_with("cleaned\n"), "{output:?}");
+}
+
+#[test]
+fn the_outer_dblock_signals_if_the_inner_one_blocks_the_signal() {
+    let store = TestStore::embedded();
+    let block = "perl -MPOSIX -e 'sigprocmask SIG_BLOCK, POSIX::SigSet->new(SIGTERM); exec @ARGV'";
+    let inner = format!("{block} dblock run --url {} --key inner --", store.url());
+    assert_inner_job_is_asked_to_stop(&store, &inner);
+}
+
+#[test]
+fn the_outer_dblock_signals_a_job_that_the_inner_one_may_not_signal() {
+    if !nix::unistd::geteuid().is_root() {
+        return skipped("only root can change users");
+    }
+    let store = TestStore::embedded();
+    let inner = format!(
+        "setpriv --bounding-set -kill dblock run --url {} --key inner -- setpriv --reuid 65534",
+        store.url()
+    );
+    assert_inner_job_is_asked_to_stop(&store, &inner);
 }

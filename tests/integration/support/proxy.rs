@@ -22,6 +22,7 @@ struct Shared {
     changed: Condvar,
     connections: AtomicUsize,
     round_trips: AtomicUsize,
+    answer_bytes: AtomicUsize,
 }
 
 #[derive(Debug)]
@@ -63,6 +64,7 @@ impl Proxy {
             changed: Condvar::new(),
             connections: AtomicUsize::new(0),
             round_trips: AtomicUsize::new(0),
+            answer_bytes: AtomicUsize::new(0),
         });
         let proxy = Arc::clone(&shared);
         spawn(move || {
@@ -91,6 +93,11 @@ impl Proxy {
     /// or after data from the client.
     pub(crate) fn round_trips(&self) -> usize {
         self.shared.round_trips.load(Ordering::SeqCst)
+    }
+
+    /// Returns how many bytes the server has sent.
+    pub(crate) fn answer_bytes(&self) -> usize {
+        self.shared.answer_bytes.load(Ordering::SeqCst)
     }
 
     /// Sends new connections to another port, as a load balancer does.
@@ -181,11 +188,12 @@ impl Shared {
         let (from, to) = (client.try_clone()?, server.try_clone()?);
         let (shared, flag) = (Arc::clone(self), Arc::clone(&server_may_speak));
         spawn(move || {
-            shared.pump(from, to, || flag.store(true, Ordering::SeqCst));
+            shared.pump(from, to, |_| flag.store(true, Ordering::SeqCst));
         });
         let shared = Arc::clone(self);
         spawn(move || {
-            shared.pump(server, client, || {
+            shared.pump(server, client, |length| {
+                shared.answer_bytes.fetch_add(length, Ordering::SeqCst);
                 if server_may_speak.swap(false, Ordering::SeqCst) {
                     shared.round_trips.fetch_add(1, Ordering::SeqCst);
                     thread::sleep(answer_delay + std::mem::take(&mut login_delay));
@@ -196,10 +204,10 @@ impl Shared {
     }
 
     /// Forwards one direction until its end.
-    fn pump(&self, mut from: TcpStream, mut to: TcpStream, mut before_each: impl FnMut()) {
+    fn pump(&self, mut from: TcpStream, mut to: TcpStream, mut before_each: impl FnMut(usize)) {
         let mut buffer = [0; 16 * 1024];
         while let Ok(length @ 1..) = from.read(&mut buffer) {
-            before_each();
+            before_each(length);
             if !self.may_pass() || to.write_all(&buffer[..length]).is_err() {
                 break;
             }

@@ -97,6 +97,9 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             || (truth.notices_restore_in(since(due) - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
             // alerts.md: a MISMATCH is a warning until the job "has missed two due times in a row".
             || (has_mismatch(truth, now) && (now <= due.next + due.grace + MINUTE || truth.run_at(now).is_some()))
+            // dblock-alert(1): if no host has started it "and the next one is at most five minutes later", it
+            // is reported "only when that one is past its grace too".
+            || (due.next - due.at <= 5 * MINUTE && !truth.has_begun(due, now) && now <= due.next + due.grace + MINUTE)
             // schedules.md: the store goes by the old times until you "let the store know".
             || (truth.has_undeclared_edit(now) && !truth.has_begun(due, now))
             // jobs.md: a declaration "records the new schedule in the store, so the job does not become

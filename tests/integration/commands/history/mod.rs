@@ -27,6 +27,7 @@ on_every_store!(
     init_makes_a_table_that_is_missing,
     skipped_attempts_are_counted,
     counters_of_skips_are_kept_as_long_as_entries,
+    a_host_can_be_named_without_its_domain_and_in_any_case,
 );
 on_one_store!(
     the_history_is_followed,
@@ -696,18 +697,52 @@ fn failed_lists_every_lease_that_has_expired_without_a_record() {
     assert_eq!(list.text().matches("HOST DIED").count(), 7, "{list:?}");
 }
 
-#[test]
-fn a_host_can_be_named_without_its_domain_and_in_any_case() {
-    let store = TestStore::embedded();
-    for key in ["a", "b", "c"] {
-        store.run(key).job("true").run().code(0);
+fn a_host_can_be_named_without_its_domain_and_in_any_case(store: &TestStore) {
+    let hosts = ["Web-1.example.com", "web-10", "ÄPFEL", "o'clock_%"];
+    for (number, host) in hosts.iter().enumerate() {
+        store.run(&number.to_string()).job("true").run().code(0);
+        let host = host.replace('\'', "''");
+        store.query(&format!(
+            "UPDATE dblock_history SET host = '{host}' WHERE lock_key = '{number}'"
+        ));
     }
-    store.query("UPDATE dblock_history SET host = 'web-1.example.com' WHERE lock_key = 'a'");
-    for (name, count) in [("WEB-1", 1), ("web-1.example.org", 0), ("web", 0)] {
-        let line = format!("dblock history --json --limit 1 --host {name}");
-        let found = store.shell(&line).run().code(0).json();
+
+    for (name, count) in [
+        ("WEB-1", 1),
+        ("web-1.example.com.", 1),
+        ("web-1.example.org", 0),
+        ("web-10.example.com", 1),
+        ("web", 0),
+        ("äpfel", 1),
+        ("O'Clock_%", 1),
+    ] {
+        let history = ["history", "--json", "--limit", "1", "--host", name];
+        let found = store.dblock().args(history).run().code(0).json();
         assert_eq!(found.as_array().map(Vec::len), Some(count), "{name}");
     }
+}
+
+#[test]
+fn the_server_leaves_out_the_entries_of_other_hosts() {
+    let store = TestStore::on_one_server();
+    crash(&store, "k");
+    store.dblock().arg("gc").run().code(0);
+    let (url, proxy) = store.proxy();
+    let bytes_for = |host: &str| {
+        let before = proxy.answer_bytes();
+        let history = store.dblock().env("DBLOCK_URL", &url);
+        history
+            .args(["history", "--json", "--host", host])
+            .run()
+            .code(0);
+        proxy.answer_bytes() - before
+    };
+    let long = "x".repeat(250);
+    store.query(&format!(
+        "UPDATE dblock_history SET host = 'web-1', note = '{long}'"
+    ));
+
+    assert!(bytes_for("web-2") + long.len() < bytes_for("web-1"));
 }
 
 #[test]

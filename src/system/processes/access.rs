@@ -1,0 +1,54 @@
+//! Whether a signal from one process would reach another, as far as `/proc` shows that.
+
+use std::fs;
+
+use nix::unistd::Pid;
+
+/// The number of the capability that allows any signal (capabilities(7)).
+const CAP_KILL: u32 = 5;
+
+/// The lines of proc_pid_status(5) that decide about signals.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SignalAccess {
+    real_user: u32,
+    effective_user: u32,
+    saved_user: u32,
+    /// One bit for each capability that is in effect.
+    capabilities: u64,
+    /// One bit for each signal that the first thread blocks.
+    blocked_signals: u64,
+}
+
+impl SignalAccess {
+    /// Returns `None` if the process is gone, or `/proc` hides it.
+    pub(crate) fn of(pid: Pid) -> Option<Self> {
+        // A process's name, in the first line, need not be UTF-8.
+        let status = fs::read(format!("/proc/{pid}/status")).ok()?;
+        let status = String::from_utf8_lossy(&status);
+
+        let mut users = value(&status, "Uid:")?.split_whitespace();
+        Some(Self {
+            real_user: users.next()?.parse().ok()?,
+            effective_user: users.next()?.parse().ok()?,
+            saved_user: users.next()?.parse().ok()?,
+            capabilities: u64::from_str_radix(value(&status, "CapEff:")?, 16).ok()?,
+            blocked_signals: u64::from_str_radix(value(&status, "SigBlk:")?, 16).ok()?,
+        })
+    }
+
+    /// Applies the rule of kill(2).
+    pub(crate) fn may_signal(&self, target: &Self) -> bool {
+        let is_privileged = self.capabilities & (1 << CAP_KILL) != 0;
+        let own = [self.real_user, self.effective_user];
+        is_privileged || own.contains(&target.real_user) || own.contains(&target.saved_user)
+    }
+
+    pub(crate) fn blocks(&self, number: i32) -> bool {
+        self.blocked_signals & (1 << (number - 1)) != 0
+    }
+}
+
+fn value<'a>(status: &'a str, name: &str) -> Option<&'a str> {
+    let rest = status.lines().find_map(|line| line.strip_prefix(name))?;
+    Some(rest.trim())
+}
