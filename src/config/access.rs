@@ -7,6 +7,9 @@ use std::path::Path;
 
 use nix::unistd::{Group, User, geteuid};
 
+/// The beginning of the advice to ask as a user who can read the file.
+pub(crate) const RUN_AS_READER: &str = "run dblock as that user";
+
 /// Returns why a file cannot be read and, if it belongs to someone else, who can read it.
 pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::PermissionDenied
@@ -40,6 +43,6 @@ fn readers(path: &Path) -> Option<String> {
         who += &group.map_or_else(|| metadata.gid().to_string(), |group| group.name);
     }
     Some(format!(
-        "only {who} may {act}; run dblock as that user, as in: sudo -u {user} dblock status"
+        "only {who} may {act}; {RUN_AS_READER}, as in: sudo -u {user} dblock status"
     ))
 }

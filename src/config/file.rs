@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use nix::unistd::geteuid;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
@@ -17,6 +18,31 @@ use crate::cli::StoreArgs;
 use crate::durations;
 use crate::store::AnyField;
 use crate::system::files::{expand_home, read_string};
+
+/// The configuration file for all users of a host.
+pub(crate) const SYSTEM_FILE: &str = "/etc/dblock/config.toml";
+
+/// Returns the configuration file that the current user can write, and that cron's jobs will read.
+pub(crate) fn file_for_cron() -> &'static str {
+    if geteuid().is_root() {
+        SYSTEM_FILE
+    } else {
+        "~/.config/dblock/config.toml"
+    }
+}
+
+/// Returns the configuration file that the current user can write, and that this process would read.
+pub(super) fn file_for_caller(environment: &Environment) -> &'static str {
+    if geteuid().is_root() {
+        SYSTEM_FILE
+    } else if environment.file("XDG_CONFIG_HOME").is_some() {
+        "$XDG_CONFIG_HOME/dblock/config.toml"
+    } else if environment.file("HOME").is_some() {
+        file_for_cron()
+    } else {
+        SYSTEM_FILE
+    }
+}
 
 /// The top-level settings. A number is a duration, and may also be a string.
 const NAMES: &[(&str, ValueType)] = &[
@@ -136,7 +162,7 @@ impl ConfigFile {
         let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
         let own = environment.within("XDG_CONFIG_HOME", "dblock/config.toml");
         let own = own.or_else(|| environment.within("HOME", ".config/dblock/config.toml"));
-        for path in own.into_iter().chain(["/etc/dblock/config.toml".into()]) {
+        for path in own.into_iter().chain([SYSTEM_FILE.into()]) {
             let text = read_string(&path);
             match text.as_ref().map_err(io::Error::kind) {
                 Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => {}

@@ -36,6 +36,7 @@ mod settings;
 mod sourced;
 mod sources;
 
+pub(crate) use access::RUN_AS_READER;
 pub(crate) use caller::{
     claimant, command_for_job_id, directory, is_recorded_exactly, machine, outer_leases,
     surrounding_lease,
@@ -46,6 +47,7 @@ pub(crate) use environment::{
     cron_tz, cron_zones, has_screen, has_url_variable, mail_to, preferred_hosts, search_path,
     state_directories, tz, wants_colors,
 };
+pub(crate) use file::{SYSTEM_FILE, file_for_cron};
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::file_lints;
 pub(crate) use secret::protect;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::ValueEnum as _;
 
 use super::environment::Environment;
-use super::file::ConfigFile;
+use super::file::{ConfigFile, file_for_caller};
 use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
@@ -33,19 +33,20 @@ pub(crate) const NO_STORE: &str = "no store is configured";
 
 /// Returns the error for a command that needs a store.
 pub(crate) fn nothing_configured() -> ConfigError {
+    let file = file_for_caller(&Environment::of_process());
     if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
-        return ConfigError::Config(
+        return ConfigError::Config(format!(
             "no store is configured inside this job: a job does not inherit DBLOCK_URL, --url or \
              --local; set DBLOCK_URL and give the outer 'dblock run' --pass-credentials, or put \
-             the URL in /etc/dblock/config.toml"
-                .to_owned(),
-        );
+             the URL in {file}"
+        ));
     }
+
     let stores = store::offers();
     let names: Vec<_> = stores.iter().map(|store| store.names.join(", ")).collect();
     ConfigError::Config(format!(
         "{NO_STORE}: put url = \"mysql://USER@HOST/DATABASE\" in \
-         /etc/dblock/config.toml (or set DBLOCK_URL or --url), or use --local to lock on this \
+         {file} (or set DBLOCK_URL or --url), or use --local to lock on this \
          host only; 'dblock help connection' has the URLs for {}",
         names.join(", ")
     ))

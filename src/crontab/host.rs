@@ -23,6 +23,10 @@ pub(crate) trait CronHost: NameLookup {
         config_file: Option<&str>,
     ) -> Option<String>;
 
+    /// Returns the configuration file to advise for a line's user: one that the line will read, and
+    /// if possible one that the current user can write.
+    fn file_for_settings(&self, user: Option<&str>) -> &'static str;
+
     /// Returns what a run would make of its settings. It connects to nothing.
     fn store(&self, launch: &Launch<'_>) -> StoreSetting;
 }

@@ -28,7 +28,7 @@ mod write;
 pub(crate) use ask::additions::{Addition, AlertOffer};
 pub(crate) use ask::answers::{Answers, Draft};
 pub(crate) use ask::changes::{ChangedLine, changed_lines};
-pub(crate) use ask::proposals::{Proposal, propose};
+pub(crate) use ask::proposals::{Proposal, propose, remarks_on_proposed_lines};
 pub(crate) use ask::twins::{KeyDoubt, StoredJob, StoredJobs};
 pub(crate) use check::advice::advice;
 pub(crate) use check::flocks::shared_flocks;

@@ -14,6 +14,7 @@ use super::operator_entries;
 use super::session::{Session, required_key};
 use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
+use crate::crontab;
 use crate::exit::{Exit, Status};
 use crate::lock::{Claimant, Holder, Key, Kind, State};
 use crate::output::text::some_of;
@@ -40,10 +41,36 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
         "\"{key}\" is blocked until {until}{others}{doubt}"
     ));
     put_off::report(&mut session, &[key], args.length);
-    match wait {
-        Some(limit) => wait::until_free(&mut session, &[key], limit),
-        None => Ok(Exit::SUCCESS),
+
+    let Some(limit) = wait else {
+        return Ok(Exit::SUCCESS);
+    };
+    // A deployment would take the status 0 for the end of that job.
+    if let Ok(Some(meant)) = running_job_with_name(&mut session, key) {
+        console.warn(&format_args!(
+            "\"{meant}\" is running, and is not blocked; if you mean that job, use its whole key"
+        ));
+        return Ok(Status::NotHeld.into());
     }
+    wait::until_free(&mut session, &[key], limit)
+}
+
+/// Returns the key of a running scheduled job that an unknown `name` stands for, such as
+/// `report-93ae` for `report`. `dblock crontab` makes such keys.
+fn running_job_with_name(session: &mut Session, name: &Key) -> Result<Option<Key>, Error> {
+    if !is_unknown(session, name)? {
+        return Ok(None);
+    }
+
+    for logbook in session.ask(|store| store.logbooks(None))? {
+        let key = logbook.job.key();
+        if crontab::without_checksum(key.as_str()) == name.as_str()
+            && session.rows(key)?.iter().any(|row| row.state.is_live())
+        {
+            return Ok(Some(key.clone()));
+        }
+    }
+    Ok(None)
 }
 
 pub(super) fn unblock(

@@ -12,10 +12,11 @@ use anyhow::{Error, anyhow};
 
 use super::declare;
 use super::input::Input;
+use super::inspection::NOT_ONLY_CRON;
 use super::install::guard_against_pipe;
 use super::machine::Machine;
 use super::options::{options, program};
-use crate::cli::{self, CrontabArgs};
+use crate::cli::{self, CrontabArgs, CrontabFormat};
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError};
 use crate::crontab::{self, KeyDoubt, LineNote, Mode, StoredJobs, Table};
@@ -170,9 +171,16 @@ fn warn_of_missing_store(
     let names_store =
         args.store.url.is_some() || args.store.local || input.text.contains("DBLOCK_URL");
     if config::has_url_variable() && !names_store {
-        console.warn(
-            &"warning: cron does not pass DBLOCK_URL on; put the url into /etc/dblock/config.toml",
-        );
+        let has_other_users = converted.is_some_and(|table| table.format == CrontabFormat::System);
+        let file = if has_other_users {
+            config::SYSTEM_FILE
+        } else {
+            config::file_for_cron()
+        };
+        console.warn(&format_args!(
+            "warning: put the url into {file}, because cron does not pass DBLOCK_URL on; \
+             {NOT_ONLY_CRON}"
+        ));
     } else if let Some(table) = converted
         && let Some(note) = crontab::missing_settings(table, machine)
     {

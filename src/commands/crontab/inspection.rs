@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;
 
 use anyhow::{Context as _, Error};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::as_cron::as_cron;
@@ -13,7 +14,7 @@ use super::machine::{Account, Machine};
 use crate::commands::listing::{RowFilter, each_row};
 use crate::commands::session::Session;
 use crate::commands::trial;
-use crate::config::{self, ConfigError};
+use crate::config::{self, ConfigError, NO_STORE, RUN_AS_READER};
 use crate::crontab::{
     CronHost as _, ExpectedJob, KeyDoubt, LONG_TTL, Launch, StoreSetting, StoredJob, StoredJobs,
 };
@@ -31,6 +32,11 @@ const OLDEST: [u8; 3] = [0, 2, 1];
 
 /// How many runs are read to find the versions of the other hosts.
 const RUNS: u32 = 1000;
+
+/// The end of each message that says that cron does not pass variables on. dblock cannot tell which
+/// program will run a crontab.
+pub(super) const NOT_ONLY_CRON: &str =
+    "that holds for cron, not for supercronic: see docs/deploying.md";
 
 /// The stores that the jobs of a crontab use.
 pub(super) struct Stores<'a> {
@@ -60,6 +66,15 @@ pub(super) struct Inspection {
     pub conversions: BTreeMap<String, Conversion>,
 }
 
+impl Inspection {
+    /// The conversions come oldest first, so each host's latest stays.
+    fn add_conversions(&mut self, conversions: Vec<Conversion>) {
+        for conversion in conversions {
+            self.conversions.insert(conversion.host.clone(), conversion);
+        }
+    }
+}
+
 /// The results of inspecting one store.
 #[derive(Serialize, Deserialize)]
 struct Findings {
@@ -86,13 +101,20 @@ impl Stores<'_> {
         let has_settings_of_fallback =
             |(launch, _): &(&Launch<'_>, _)| launch.settings() == self.fallback.settings();
         if !launches.iter().any(has_settings_of_fallback) {
-            inspection.remarks.extend(self.gone_from_fallback(jobs));
+            let (known, conversions) = self.read_fallback().unwrap_or_default();
+            let stored = StoredJobs::new(&known, jobs, self.declarer.crontab);
+            inspection.remarks.extend(declare::gone(&stored, &[]));
+            if launches.is_empty() {
+                inspection.add_conversions(conversions);
+            }
         }
         for (launch, indices) in launches {
             let account = self.account(launch)?;
             let keys = Vec::from_iter(indices.iter().map(|index| &jobs[*index].key));
+            let file = self.machine.file_for_settings(launch.user);
             let examine = |session: &mut Session| {
-                examine(session, launch, &keys, &self.declarer).map_err(with_advice_for_cron)
+                examine(session, launch, &keys, &self.declarer)
+                    .map_err(|error| with_advice_for_cron(error, &account, file))
             };
             let findings = as_cron(launch, &account, self.console, examine)
                 .with_context(|| format!("cron could not run the jobs of {}", account.name))?;
@@ -116,10 +138,7 @@ impl Stores<'_> {
                 .remarks
                 .extend(declare::gone(&stored, &mentioned));
             inspection.has_preference |= findings.has_preference;
-            let conversions = findings.conversions.into_iter();
-            inspection
-                .conversions
-                .extend(conversions.map(|it| (it.host.clone(), it)));
+            inspection.add_conversions(findings.conversions);
             if !findings.old_hosts.is_empty() {
                 inspection.remarks.insert(format!(
                     "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
@@ -136,18 +155,27 @@ impl Stores<'_> {
         Ok(inspection)
     }
 
-    /// Names the keys whose lines were removed, when no remaining line uses their store. The crontab
-    /// no longer needs that store, so errors are ignored.
-    fn gone_from_fallback(&self, jobs: &[ExpectedJob<'_>]) -> Vec<String> {
-        let read = |session: &mut Session| {
+    /// Reads the jobs and the answers in the store that the crontab has used before, or would use.
+    fn read_fallback(&self) -> Option<(Vec<StoredJob>, Vec<Conversion>)> {
+        self.ask_fallback(|session| {
+            let known = declare::stored_jobs(session, &self.declarer)?;
+            let conversions = stored_conversions(session, &self.declarer);
+            Ok((known, conversions.unwrap_or_default()))
+        })
+    }
+
+    /// Runs a task on the store that no line uses. The crontab does not need that store, so errors
+    /// are ignored.
+    fn ask_fallback<T: Serialize + DeserializeOwned>(
+        &self,
+        task: impl FnOnce(&mut Session) -> Result<T, Error>,
+    ) -> Option<T> {
+        let account = self.account(&self.fallback).ok()?;
+        let in_silence = |session: &mut Session| {
             fork::release_streams();
-            declare::stored_jobs(session, &self.declarer)
+            task(session)
         };
-        let account = self.account(&self.fallback).ok();
-        let known =
-            account.and_then(|account| as_cron(&self.fallback, &account, self.console, read).ok());
-        let known = known.unwrap_or_default();
-        declare::gone(&StoredJobs::new(&known, jobs, self.declarer.crontab), &[])
+        as_cron(&self.fallback, &account, self.console, in_silence).ok()
     }
 
     /// Declares the jobs and stores the new answers. Returns the number of jobs.
@@ -156,18 +184,28 @@ impl Stores<'_> {
         jobs: &[ExpectedJob<'_>],
         answers: Option<&Conversion>,
     ) -> Result<usize, Error> {
+        let store_answers = |session: &mut Session| {
+            let Some(answers) = answers else {
+                return Ok(());
+            };
+            let key = Conversion::key(self.declarer.crontab);
+            session.ask(|store| store.amend(&key, &|rows, now| answers.write(&key, rows, now)))
+        };
+
+        let launches = by_launch(jobs, self.machine);
+        // The other hosts also have to learn that no job gets a lock.
+        if launches.is_empty() && answers.is_some() {
+            self.ask_fallback(store_answers);
+        }
+
         let mut count = 0;
-        for (launch, indices) in by_launch(jobs, self.machine) {
+        for (launch, indices) in launches {
             as_cron(launch, &self.account(launch)?, self.console, |session| {
                 // The inspection has printed the warnings about the settings.
                 fork::release_streams();
                 let own = indices.iter().map(|index| &jobs[*index]);
                 declare::declare(session, own, &self.declarer)?;
-                let Some(answers) = answers else {
-                    return Ok(());
-                };
-                let key = Conversion::key(self.declarer.crontab);
-                session.ask(|store| store.amend(&key, &|rows, now| answers.write(&key, rows, now)))
+                store_answers(session)
             })?;
             count += indices.len();
         }
@@ -239,9 +277,7 @@ fn examine(
     // This fails for a mistake in the defaults of `run`, as each run would.
     config::in_force(session.sources.file()?, None, None)?;
     let Some(settings) = session.settings_if_any()? else {
-        let why = "no store is configured, and cron does not pass your variables on; put \
-                   url = \"mysql://USER@HOST/DATABASE\" into /etc/dblock/config.toml";
-        return Err(ConfigError::Config(why.to_owned()).into());
+        return Err(ConfigError::Config(NO_STORE.to_owned()).into());
     };
     let mut store = settings.endpoint.open(trial::limits(settings));
     retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
@@ -269,11 +305,7 @@ fn examine(
         }
         has_preference |= config::has_default(file, key, "prefer")?;
     }
-    let key = Conversion::key(declarer.crontab);
-    let copies =
-        session.ask(|store| store::amend(store, &key, |rows, _| Conversion::read_all(rows)))?;
-    let mut conversions = copies.concat();
-    conversions.sort_by_key(|conversion| conversion.at);
+    let conversions = stored_conversions(session, declarer)?;
     Ok(Findings {
         store,
         is_lock_file,
@@ -284,6 +316,20 @@ fn examine(
         has_preference,
         conversions,
     })
+}
+
+/// Returns the answers that were given for this crontab, oldest first.
+fn stored_conversions(
+    session: &mut Session,
+    declarer: &Declarer,
+) -> Result<Vec<Conversion>, Error> {
+    let key = Conversion::key(declarer.crontab);
+    let copies =
+        session.ask(|store| store::amend(store, &key, |rows, _| Conversion::read_all(rows)))?;
+
+    let mut conversions = copies.concat();
+    conversions.sort_by_key(|conversion| conversion.at);
+    Ok(conversions)
 }
 
 /// Returns whether a job could save its output. The tables of an earlier version lack the column,
@@ -301,18 +347,26 @@ fn takes_output(store: &mut dyn Store, key: &Key) -> bool {
     has_table && store.keep_output(&of_no_run, "").is_ok()
 }
 
-/// Replaces the advice to set `DBLOCK_PASSWORD`, because cron does not see variables exported in a shell.
-fn with_advice_for_cron(error: Error) -> Error {
+/// Replaces advice that is meant for a person at a shell. Cron sees no exported variable, and runs
+/// the jobs as `account` whoever can read the settings. `file` is the configuration file to advise.
+fn with_advice_for_cron(error: Error, account: &Account, file: &str) -> Error {
     let text = format!("{error:#}");
-    let Some((problem, _advice)) = text.split_once("set DBLOCK_PASSWORD") else {
+    let no_variables = format!("cron does not pass your variables on; {NOT_ONLY_CRON}");
+
+    let advised = if text == NO_STORE {
+        format!("{NO_STORE}; put url = \"mysql://USER@HOST/DATABASE\" into {file}; {no_variables}")
+    } else if let Some((problem, _)) = text.split_once("set DBLOCK_PASSWORD") {
+        format!(
+            "{problem}put the password into a file that only this user can read, and the line \
+             password-file = \"PATH\" at the top of the configuration file, such as {file}; \
+             {no_variables}"
+        )
+    } else if let Some((problem, _)) = text.split_once(RUN_AS_READER) {
+        format!("{problem}give {} access to it", account.name)
+    } else {
         return error;
     };
-    ConfigError::Config(format!(
-        "{problem}put the password into a file that only this user can read, and the line \
-         password-file = \"PATH\" at the top of the configuration file, such as /etc/dblock/config.toml; cron does not \
-         pass your variables on"
-    ))
-    .into()
+    ConfigError::Config(advised).into()
 }
 
 /// Fails unless the dblock that cron finds can run a converted line. Cron may find a different binary

@@ -59,7 +59,7 @@ struct Candidate {
 
 /// The answers of one pass through the questions.
 struct Replies<'a> {
-    /// Another host's answers, which are reused without asking.
+    /// Stored answers, which are reused without asking.
     adopted: Option<&'a Conversion>,
     given: Conversion,
 }
@@ -99,7 +99,10 @@ impl Installer<'_> {
         for store in &proposed.inspection.stores {
             self.dialogue.say(store);
         }
-        if let Some(earlier) = self.conversion_to_adopt(&proposed.inspection) {
+        let earlier = self.conversion_to_adopt(&proposed.inspection);
+        if let Some(earlier) = earlier
+            && self.dialogue.asks
+        {
             let host = &earlier.host;
             self.dialogue.say(&format!(
                 "this crontab has been converted on {host}, so dblock proposes the same"
@@ -119,18 +122,62 @@ impl Installer<'_> {
         if proposals.iter().any(|proposal| proposal.is_new) {
             self.dialogue.introduce();
         }
-        self.plan(proposals, options, &proposed, None)
+
+        match earlier {
+            Some(earlier) if !self.dialogue.asks => {
+                self.plan_with_placements_of(earlier, proposals, options, &proposed)
+            }
+            _ => self.plan(proposals, options, &proposed, None),
+        }
     }
 
-    /// Returns the latest answers given on another host for exactly these jobs. For different jobs,
-    /// an answer such as "rerun failed jobs" might be wrong.
+    /// Returns the plan for `--yes` if a person has already said where each of these jobs runs. A job
+    /// that is locked on one host and not on another would run twice. The other answers add options
+    /// and entries, which `--yes` has never done.
+    fn plan_with_placements_of(
+        &self,
+        earlier: &Conversion,
+        proposals: Vec<Proposal>,
+        options: ConvertOptions<'_>,
+        proposed: &Candidate,
+    ) -> Result<Plan, Error> {
+        self.dialogue.blank_line();
+        self.dialogue.say(&format!(
+            "dblock takes the answers given on {} about which of these jobs run on one host; \
+             to answer anew, leave out --yes",
+            earlier.host
+        ));
+        let placements = Conversion {
+            one_host: earlier.one_host.clone(),
+            every_host: earlier.every_host.clone(),
+            ..Conversion::default()
+        };
+        let mut plan = self.plan(proposals, options, proposed, Some(&placements))?;
+
+        // The result may lack options that this host had before, but its answers still hold.
+        if earlier.host == self.machine.name()
+            && let Some(outdated) = &mut plan.answers
+        {
+            *outdated = Conversion {
+                after: outdated.after,
+                ..earlier.clone()
+            };
+        }
+        Ok(plan)
+    }
+
+    /// Returns the latest answers for exactly these jobs. For different jobs, an answer such as
+    /// "rerun failed jobs" might be wrong. A person who converts the same jobs again on one host
+    /// wants to be asked again.
     fn conversion_to_adopt<'s>(&self, inspection: &'s Inspection) -> Option<&'s Conversion> {
         let jobs = Some(self.table.checksum_of_jobs());
-        let fits = |it: &&Conversion| it.before == jobs && it.host != self.machine.name();
+        let fits = |conversion: &&Conversion| {
+            let is_asked_again = self.dialogue.asks && conversion.host == self.machine.name();
+            conversion.before == jobs && !is_asked_again
+        };
+
         let fitting = inspection.conversions.values().filter(fits);
-        fitting
-            .max_by_key(|it| it.at)
-            .filter(|_| self.dialogue.asks)
+        fitting.max_by_key(|conversion| conversion.at)
     }
 
     /// Returns what to store about this host's conversion, if there is anything new.
@@ -212,10 +259,17 @@ impl Installer<'_> {
         for change in crontab::changed_lines(&self.table, &converted) {
             self.dialogue.show_change(&change);
         }
+        for line in &draft.annotated_skips {
+            self.dialogue.blank_line();
+            self.dialogue.say(&format!(
+                "the skip on line {line} gets a comment that names its entry, so that it takes no \
+                 lock off the next job once that entry is removed"
+            ));
+        }
         for addition in &additions {
             self.dialogue.show_addition(addition);
         }
-        self.warn_of_mistakes(&draft)?;
+        self.warn_of_mistakes(&draft, &proposals)?;
         let text = converted.with(&additions);
         let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
         let abandoned = crontab::abandoned_keys(&self.table, &converted);
@@ -479,7 +533,7 @@ impl Installer<'_> {
 
     /// Shows the errors and advice of `--check`, and which jobs no longer exclude each other. These
     /// warnings do not stop the installation.
-    fn warn_of_mistakes(&self, draft: &Draft) -> Result<(), Error> {
+    fn warn_of_mistakes(&self, draft: &Draft, proposals: &[Proposal]) -> Result<(), Error> {
         let table = self.read(&draft.text)?;
         let mut notes = crontab::check(&table, self.machine);
         for note in &mut notes {
@@ -497,8 +551,17 @@ impl Installer<'_> {
             self.dialogue
                 .say(&format!("warning: {}", self.input.describe(note)));
         }
-        for mut advice in crontab::advice(&table, self.machine) {
+
+        let mut all_advice = crontab::advice(&table, self.machine);
+        for advice in &mut all_advice {
             advice.note.line = draft.original_line(advice.note.line);
+        }
+        all_advice.extend(crontab::remarks_on_proposed_lines(
+            &self.table,
+            proposals,
+            self.machine,
+        ));
+        for advice in all_advice {
             let warning = format!("warning: {}", self.input.describe(&advice.note));
             self.dialogue.advise(&warning, advice.entry.as_deref());
         }

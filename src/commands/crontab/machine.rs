@@ -210,6 +210,15 @@ impl CronHost for Machine {
         }
     }
 
+    fn file_for_settings(&self, user: Option<&str>) -> &'static str {
+        let user = self.account(user).and_then(|account| account.user);
+        if user.is_some_and(|user| user.uid == geteuid()) {
+            config::file_for_cron()
+        } else {
+            config::SYSTEM_FILE
+        }
+    }
+
     fn password_fault(
         &self,
         user: Option<&str>,

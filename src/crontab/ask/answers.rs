@@ -6,9 +6,9 @@ use super::proposals::{OneHost, Proposal};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::LineNote;
 use crate::crontab::read::command::in_background;
-use crate::crontab::read::comments::SKIP;
+use crate::crontab::read::comments::{SKIP, SkipOwner};
 use crate::crontab::read::table::Table;
-use crate::crontab::write::comments::add_to_comment;
+use crate::crontab::write::comments::{add_to_comment, name_owner_of_skip};
 use crate::crontab::write::convert::convert;
 use crate::crontab::write::remedies::Placement;
 use crate::crontab::write::wrapper::ConvertOptions;
@@ -28,6 +28,8 @@ pub(crate) struct Draft {
     pub text: String,
     /// The line numbers of the added comments, in order.
     new_lines: Vec<usize>,
+    /// The lines of the original crontab with a skip that now gets the name of its managed entry.
+    pub annotated_skips: Vec<usize>,
 }
 
 impl Draft {
@@ -79,8 +81,25 @@ impl Answers {
     fn write_into(&self, table: &Table<'_>) -> Draft {
         let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
         let mut new_lines = Vec::new();
+        let mut annotated_skips = Vec::new();
         for job in &table.jobs {
-            let Some(answer) = self.0.get(&job.line) else {
+            let answer = self.0.get(&job.line);
+
+            // This comment is written first, so that a new skip comes to stand above it.
+            let marker_below_skip = match (job.skip_owner, answer) {
+                (SkipOwner::Unnamed { marker_line }, _) => {
+                    annotated_skips.extend(job.directive_line);
+                    Some(marker_line)
+                }
+                (_, Some(JobAnswer::Skip)) => job.marker.map(|marker| marker.line),
+                _ => None,
+            };
+            if let Some(line) = marker_below_skip {
+                name_owner_of_skip(&mut lines, line);
+                new_lines.push(line + new_lines.len());
+            }
+
+            let Some(answer) = answer else {
                 continue;
             };
             if answer.needs_background() {
@@ -99,6 +118,7 @@ impl Answers {
         Draft {
             text: lines.concat(),
             new_lines,
+            annotated_skips,
         }
     }
 }

@@ -3,9 +3,10 @@
 use super::changes::shown_line;
 use crate::crontab::check::host_checks::{IF_IT_PICKS_ONE_HOST, describe_host_check, host_check};
 use crate::crontab::check::review::{Review, doubtful_conversions};
+use crate::crontab::check::status::wrong_statuses;
 use crate::crontab::host::CronHost;
 use crate::crontab::judge::doubts::{Doubt, doubts};
-use crate::crontab::note::LineNote;
+use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::comments::Marker;
 use crate::crontab::read::directives::named_key;
 use crate::crontab::read::job_line::JobLine;
@@ -13,7 +14,7 @@ use crate::crontab::read::locked::{Locked, mentions_dblock};
 use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::passwords::without_piped_password;
 use crate::crontab::read::scheduled::times_of;
-use crate::crontab::read::table::Table;
+use crate::crontab::read::table::{Table, written_variables};
 use crate::crontab::write::keys::{JobKey, Keys};
 use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
@@ -107,6 +108,33 @@ pub(crate) fn propose(
         proposals.push(proposal);
     }
     Ok(proposals)
+}
+
+/// Returns the remarks on the exit statuses of the lines that are only proposed, such as those that
+/// Ansible shall write. A line that is installed gets its remark with the rest of the crontab.
+pub(crate) fn remarks_on_proposed_lines(
+    table: &Table<'_>,
+    proposals: &[Proposal],
+    host: &dyn CronHost,
+) -> Vec<Advice> {
+    // Of the other lines, only the variables matter: they choose the shell and its PATH.
+    let mut lines = vec![""; table.lines.len()];
+    for (line, _name, _value) in written_variables(&table.lines) {
+        lines[line - 1] = table.lines[line - 1].trim_end();
+    }
+    for proposal in proposals {
+        if let Some(line) = &proposal.line_instead
+            && proposal.placement != Placement::OneHost
+        {
+            lines[proposal.line - 1] = line;
+        }
+    }
+
+    let text = lines.join("\n");
+    match Table::read(&text, Some(table.format), host) {
+        Ok(proposed) => wrong_statuses(&proposed, host),
+        Err(_) => Vec::new(),
+    }
 }
 
 /// Returns a proposal that leaves nothing to ask.

@@ -1,6 +1,7 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
 //! that nobody gets, a preference, a time zone or an option without effect, a check that chooses the
-//! host, a variable that cron refuses or must not mail, or a slip in dblock's arguments.
+//! host, a variable that cron refuses or must not mail, a slip in dblock's arguments, or a job that
+//! gives up when it sees dblock in `ps`.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
@@ -16,8 +17,7 @@ use crate::crontab::host::CronHost;
 use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
 use crate::crontab::read::directives::named_keys;
-use crate::crontab::read::job_line::JobLine;
-use crate::crontab::read::locked::Locked;
+use crate::crontab::read::locked::{Locked, mentions_dblock};
 use crate::crontab::read::scheduled::{scheduled, times_of};
 use crate::crontab::read::table::Table;
 
@@ -33,6 +33,7 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
         .chain(stray_comments(table))
         .chain(ignored_zones(table))
         .chain(options_without_every(table))
+        .chain(archivers_without_exec(table))
         .chain(table.jobs.iter().flat_map(on_calls))
         .chain(
             table
@@ -78,10 +79,16 @@ fn unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> 
 }
 
 fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
-    let is_stray = |job: &&JobLine<'_>| job.is_directive_stray && Locked::of(job).is_some();
-    table.jobs.iter().filter(is_stray).filter_map(|job| {
-        let text = "this comment is above a commented-out entry, so it changes no locked entry \
-                    below that; if it is meant for the next job, move it down";
+    table.jobs.iter().filter_map(|job| {
+        let text = if job.is_directive_stray && Locked::of(job).is_some() {
+            "this comment is for a removed or commented-out entry, so it changes no locked entry; \
+             delete it, or if it is meant for the next job, move it down"
+        } else if job.skip_owner.is_missing() && !mentions_dblock(job) {
+            "the entry of this skip was removed, so it now leaves the next job to every host; \
+             delete it, or if it is meant for that job, move it down"
+        } else {
+            return None;
+        };
         Some(LineNote::new(job.directive_line?, text))
     })
 }
@@ -122,5 +129,25 @@ fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
         Some(job.note(format!(
             "{advice}, unless the settings have 'every' for this key"
         )))
+    })
+}
+
+/// Matomo's archiver counts its own command in the output of `ps`, and allows three copies. Cron's
+/// shell, dblock, the job's shell and PHP make four. With `exec`, cron's shell is no longer one.
+fn archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let locked = Locked::of(job)?;
+
+        let mut words = locked.command.iter().flat_map(|it| it.text.split(' '));
+        let is_archiver = words.any(|word| word == "core:archive");
+        let has_exec = locked.before.iter().any(|word| word.text == "exec");
+        if !is_archiver || has_exec {
+            return None;
+        }
+
+        Some(job.note(
+            "Matomo's core:archive does nothing, and exits with 0, if ps shows its command too \
+             often; to have one copy less, write 'exec' before 'dblock run'",
+        ))
     })
 }

@@ -21,5 +21,5 @@ mod passwords;
 mod preferences;
 pub(super) mod review;
 mod scripts;
-mod status;
+pub(super) mod status;
 mod variables;

@@ -49,15 +49,15 @@ pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option
             continue;
         };
         if let Some(name) = launch.lost_setting() {
+            let file = host.file_for_settings(job.user);
             return Some(job.note(format!(
-                "BusyBox's crond does not pass {name} on; put the setting into \
-                 /etc/dblock/config.toml"
+                "BusyBox's crond does not pass {name} on; put the setting into {file}"
             )));
         }
         let is_new = tried.insert(launch.identity(false));
         if is_new && host.store(&launch) == StoreSetting::Missing {
-            let text =
-                "this host has no store for cron's jobs; name one in /etc/dblock/config.toml";
+            let file = host.file_for_settings(job.user);
+            let text = format!("this host has no store for cron's jobs; name one in {file}");
             return Some(job.note(text));
         }
     }

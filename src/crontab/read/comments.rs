@@ -6,9 +6,30 @@ pub(in crate::crontab) const DIRECTIVE: &str = "dblock:";
 /// The directive that leaves a job to each host.
 pub(in crate::crontab) const SKIP: &str = "skip";
 
+/// The beginning of the comment that ties a skip to the managed entry below it. The [`entry_name`]
+/// follows. Other versions take this for a plain comment.
+pub(in crate::crontab) const SKIP_OWNER: &str = "The skip above belongs to this entry:";
+
 /// Returns what follows `dblock:` in a comment, which is given without its `#`.
 pub(in crate::crontab) fn directive(comment: &str) -> Option<&str> {
     comment.trim_start().strip_prefix(DIRECTIVE)
+}
+
+/// Returns the [`entry_name`] in a comment that begins with [`SKIP_OWNER`].
+pub(super) fn skip_owner(comment: &str) -> Option<&str> {
+    let name = comment.trim_start().strip_prefix(SKIP_OWNER)?;
+    Some(name.trim())
+}
+
+/// Returns the part of a marker that stays the same in each deployment, such as `Ansible: report`.
+pub(in crate::crontab) fn entry_name(marker: &str) -> &str {
+    let text = marker.trim_start_matches(['#', ' ', '\t']).trim_end();
+
+    // whenever ends its marker with the time of the deployment.
+    match text.rsplit_once(" at: ") {
+        Some((name, _time)) if text.starts_with("Begin Whenever") => name,
+        _ => text,
+    }
 }
 
 /// Returns whether a comment reads like a directive, however its first word is spelt. A sentence
@@ -50,6 +71,26 @@ pub(super) fn is_commented_out_entry(comment: &str) -> bool {
         // The month and the weekday may be names.
         [minute, hour, day, _, _, _, ..] => [minute, hour, day].iter().all(is_field),
         _ => false,
+    }
+}
+
+/// The managed entry to which a `# dblock: skip` belongs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::crontab) enum SkipOwner<'a> {
+    /// No program's marker follows the skip.
+    #[default]
+    None,
+    /// A marker follows it, but no comment says that the two belong together.
+    Unnamed { marker_line: usize },
+    /// A comment names the entry, and its marker is there.
+    Named,
+    /// A comment has this name, but there is no such marker.
+    Missing(&'a str),
+}
+
+impl SkipOwner<'_> {
+    pub(in crate::crontab) fn is_missing(self) -> bool {
+        matches!(self, Self::Missing(_))
     }
 }
 
@@ -122,6 +163,13 @@ impl Markers {
             // Ansible disables a job by making it a comment.
             self.of_next_job = None;
         }
+    }
+
+    /// Returns whether the comment that was just read from `line` begins lines that a program may
+    /// remove, so that a job of somebody else's takes their place.
+    pub(super) fn has_removable_entry_at(&self, line: usize) -> bool {
+        let mut markers = self.of_next_job.into_iter().chain(self.of_block);
+        markers.any(|marker| marker.line == line && marker.extent != Extent::RestOfFile)
     }
 
     /// Returns the marker of the job that comes now.

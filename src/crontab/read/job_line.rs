@@ -1,6 +1,6 @@
 //! The line of one job: its time fields, its user, and the command that cron gives to the shell.
 
-use super::comments::{Marker, SKIP};
+use super::comments::{Marker, SKIP, SkipOwner};
 use super::shell::{self, ShellToken};
 use super::variables::Variables;
 use crate::cli::CrontabFormat as Format;
@@ -33,9 +33,10 @@ pub(in crate::crontab) struct JobLine<'a> {
     /// What follows `# dblock:` above it, and the line of that comment.
     pub directive: Option<&'a str>,
     pub directive_line: Option<usize>,
-    /// Whether a commented-out entry follows the `# dblock:` comment, which was then probably meant
-    /// for that entry.
+    /// Whether the `# dblock:` comment was probably meant for another entry: one that is commented
+    /// out below it, or a managed entry that its program has removed.
     pub is_directive_stray: bool,
+    pub skip_owner: SkipOwner<'a>,
     /// The marker of the program that manages this line, such as Ansible.
     pub marker: Option<Marker>,
 }
@@ -144,6 +145,7 @@ impl<'a> JobLine<'a> {
             directive: None,
             directive_line: None,
             is_directive_stray: false,
+            skip_owner: SkipOwner::None,
             marker: None,
         })
     }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::comments::{self, Markers};
+use super::comments::{self, Markers, SKIP, SkipOwner};
 use super::job_line::{BLANKS, JobLine};
 use super::shell::TokenKind;
 use super::variables::{Assignments, Variables};
@@ -86,7 +86,11 @@ impl<'a> Table<'a> {
             }
         }
         if let Some((line, _)) = reader.directive {
-            reader.add_warning(line, "this comment has no effect; put it above its job");
+            let text = match reader.skip_owner {
+                SkipOwner::Missing(_) => "the entry of this comment is gone; remove the comment",
+                _ => "this comment has no effect; put it above its job",
+            };
+            reader.add_warning(line, text);
         }
         Ok(Self {
             errors: errors(&lines),
@@ -108,6 +112,7 @@ struct TableReader<'a> {
     directive: Option<(usize, &'a str)>,
     /// Whether a commented-out entry has followed that comment.
     is_directive_stray: bool,
+    skip_owner: SkipOwner<'a>,
     markers: Markers,
 }
 
@@ -115,7 +120,8 @@ impl<'a> TableReader<'a> {
     /// The comment is given without its `#`.
     fn add_comment(&mut self, line: usize, comment: &'a str) -> Result<(), LineNote> {
         if let Some(text) = comments::directive(comment) {
-            if self.directive.is_some() {
+            // A skip whose entry is gone gives way to the next job's own comment.
+            if self.directive.is_some() && !self.skip_owner.is_missing() {
                 return Err(LineNote::new(
                     line,
                     "a job can have only one '# dblock:' comment",
@@ -123,23 +129,51 @@ impl<'a> TableReader<'a> {
             }
             self.directive = Some((line, text.trim()));
             self.is_directive_stray = false;
+            self.skip_owner = SkipOwner::None;
+        } else if let Some(name) = comments::skip_owner(comment) {
+            if self.has_waiting_skip() {
+                self.skip_owner = SkipOwner::Missing(name);
+            }
         } else if comments::resembles_directive(comment) {
             self.add_warning(
                 line,
                 "this comment has no effect; begin it with '# dblock:'",
             );
         } else {
-            self.is_directive_stray |= comments::is_commented_out_entry(comment);
             self.markers.read(line, comment);
+            self.look_for_skip_owner(line, comment);
+            self.is_directive_stray |= comments::is_commented_out_entry(comment);
         }
         Ok(())
+    }
+
+    fn has_waiting_skip(&self) -> bool {
+        self.directive.is_some_and(|(_, text)| text == SKIP)
+    }
+
+    /// Notes if a comment is the marker of the entry to which the waiting skip belongs.
+    fn look_for_skip_owner(&mut self, line: usize, comment: &str) {
+        if !self.has_waiting_skip() || !self.markers.has_removable_entry_at(line) {
+            return;
+        }
+
+        match self.skip_owner {
+            SkipOwner::None if !self.is_directive_stray => {
+                self.skip_owner = SkipOwner::Unnamed { marker_line: line };
+            }
+            SkipOwner::Missing(name) if name == comments::entry_name(comment) => {
+                self.skip_owner = SkipOwner::Named;
+            }
+            _ => {}
+        }
     }
 
     fn add_job(&mut self, mut job: JobLine<'a>) {
         if let Some((line, text)) = self.directive.take() {
             job.directive_line = Some(line);
             job.directive = Some(text);
-            job.is_directive_stray = self.is_directive_stray;
+            job.is_directive_stray = self.is_directive_stray || self.skip_owner.is_missing();
+            job.skip_owner = self.skip_owner;
         }
         job.marker = self.markers.take();
         let trailing_comment = job.tail.trim_start().strip_prefix('#');

@@ -137,7 +137,10 @@ fn answers_become_comments_and_are_not_asked_again() {
             ),
         )
         .replace("* * * * * cd", "# dblock: skip\n* * * * * cd")
-        .replace("#Ansible", "# dblock: skip\n#Ansible");
+        .replace(
+            "#Ansible",
+            "# dblock: skip\n# The skip above belongs to this entry: Ansible: mail\n#Ansible",
+        );
     assert_eq!(installed(MIXED, None), expected);
 
     for answer in [None, Some(Placement::OneHost), Some(Placement::EveryHost)] {
@@ -181,8 +184,9 @@ fn lock_that_dblock_has_not_written_survives_an_old_comment() {
         "#Ansible: r\n@daily dblock run --every @daily --key r-5a19 -- report",
         "@daily dblock run --every @daily --key r.5a19 -- report",
     ] {
-        let text = format!("# dblock: skip\n{line}\n");
-        assert_eq!(installed(&text, None), text);
+        let text = installed(&format!("# dblock: skip\n{line}\n"), None);
+        assert!(text.starts_with("# dblock: skip\n"), "{text}");
+        assert!(text.ends_with(&format!("\n{line}\n")), "{text}");
     }
 }
 
@@ -251,5 +255,115 @@ fn a_comment_replaces_an_option_that_is_joined_to_others() {
             format!("# dblock: {comment}\n@daily dblock run --every '@daily' {options} -- job\n")
         };
         assert_eq!(installed(&line(options), None), line(expected));
+    }
+}
+
+/// The markers of programs whose lines can be followed by others, with what ends them.
+const MANAGED: [(&str, &str); 6] = [
+    ("#Ansible: feed\n", ""),
+    ("# Puppet Name: feed\nA=1\n", ""),
+    ("# Chef Name: feed\n", ""),
+    ("# SALT_CRON_IDENTIFIER:feed\n", ""),
+    (
+        "# Begin Whenever generated tasks for: app at: 2027-01-05 12:00:00 +0000\n",
+        "# End Whenever generated tasks for: app at: 2027-01-05 12:00:00 +0000\n",
+    ),
+    ("#~ MAGENTO START 69dd\n", "#~ MAGENTO END 69dd\n"),
+];
+
+#[test]
+fn a_skip_takes_no_lock_off_the_next_job_once_a_program_has_removed_its_entry() {
+    for (begin, end) in MANAGED {
+        let entry = format!("{begin}0 1 * * * /opt/feed.sh\n{end}");
+        let text = format!("# dblock: skip\n{entry}0 6 * * * /opt/invoices.sh\n");
+        let first = installed(&text, None);
+        assert_eq!(first.matches("The skip above").count(), 1, "{first}");
+        assert_eq!(installed(&first, None), first);
+
+        // A deployment changes the time in the marker of whenever.
+        let deployed = first.replace("12:00:00", "13:00:00");
+        let table = Table::read(&deployed, None, &FakeHost).expect(&deployed);
+        assert!(!table.jobs[0].is_directive_stray, "{deployed}");
+
+        let removed = first.replace(&entry, "");
+        assert!(removed.contains("dblock run"), "{removed}");
+        assert_eq!(installed(&removed, None), removed);
+        assert_eq!(converted(&removed, None).expect(&removed).text, removed);
+
+        let table = Table::read(&removed, None, &FakeHost).expect(&removed);
+        assert_eq!(review(&table, &FakeHost), [], "{removed}");
+        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        assert_one_note(&notes, "removed", &removed);
+    }
+}
+
+#[test]
+fn a_skip_whose_entry_is_gone_gives_way_to_the_comment_of_the_next_job() {
+    let [feed, mail] = ["feed", "mail"].map(|name| format!("#Ansible: {name}\n@daily {name}\n"));
+    let first = installed(&format!("{feed}{mail}"), None);
+
+    let without_feed = first.replace(&feed, "");
+    assert_eq!(installed(&without_feed, None), without_feed);
+
+    // At the end of the crontab, the skip would apply to whichever job is added next.
+    let without_mail = first.replace(&mail, "");
+    let table = Table::read(&without_mail, None, &FakeHost).expect(&without_mail);
+    assert_one_note(&table.warnings, "remove the comment", &without_mail);
+}
+
+#[test]
+fn the_skip_of_a_disabled_entry_is_tied_to_it_too() {
+    let disabled = "#Ansible: feed\n#@daily feed\n";
+    let locked = installed("0 6 * * * /opt/invoices.sh\n", None);
+
+    let first = installed(&format!("# dblock: skip\n{disabled}{locked}"), None);
+
+    let removed = first.replace(disabled, "");
+    assert_eq!(installed(&removed, None), removed);
+}
+
+#[test]
+fn a_job_that_stays_without_a_lock_by_the_skip_of_a_removed_entry_is_pointed_out() {
+    let entry = "#Ansible: feed\n@daily feed\n";
+    let text = installed(entry, None).replace(entry, "0 6 * * * /opt/invoices.sh\n");
+
+    let table = Table::read(&text, None, &FakeHost).expect(&text);
+    let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+    assert_one_note(&notes, "every host", &text);
+}
+
+#[test]
+fn a_skip_that_the_program_writes_itself_gets_no_second_comment() {
+    let text = "# Puppet Name: feed\n# dblock: skip\n0 1 * * * /opt/feed.sh\n";
+    assert_eq!(installed(text, None), text);
+}
+
+#[test]
+fn a_proposed_line_gets_the_remark_on_its_exit_status() {
+    let text = "@daily a | b\n# Puppet Name: import\n0 2 * * * /opt/import 2>&1 | logger\n";
+    let table = Table::read(text, None, &FakeHost).expect(text);
+
+    let remarks = remarks_on_proposed_lines(&table, &proposals(text), &FakeHost);
+
+    let [remark] = &remarks[..] else {
+        panic!("one remark is expected: {remarks:?}");
+    };
+    assert_eq!(remark.note.line, 3);
+    let entry = remark.entry.as_deref().expect("an entry");
+    assert!(entry.contains(" -o pipefail -c '/opt/import "), "{entry}");
+}
+
+#[test]
+fn the_archiver_of_matomo_gets_advice_until_it_has_exec() {
+    let converted = installed("5 * * * * php /srv/console core:archive >/srv/log\n", None);
+    let with_exec = converted.replace("dblock run", "exec dblock run");
+
+    for (text, words) in [(converted, "'exec' before"), (with_exec, "")] {
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        let notes = Vec::from_iter(advice(&table, &FakeHost).into_iter().map(|it| it.note));
+        assert_one_note(&notes, words, &text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
+        assert_eq!(review(&table, &FakeHost), [], "{text}");
+        assert_eq!(expected(&table).expect(&text).len(), 1, "{text}");
     }
 }

@@ -66,6 +66,10 @@ impl CronHost for FakeHost {
         Some(format!("{} cannot read {}", user?, file?))
     }
 
+    fn file_for_settings(&self, _: Option<&str>) -> &'static str {
+        "/etc/dblock/config.toml"
+    }
+
     fn store(&self, launch: &Launch<'_>) -> StoreSetting {
         let hidden: &[&str] = if launch.store.local {
             &[]

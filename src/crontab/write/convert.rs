@@ -168,7 +168,7 @@ fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), 
         }
         None if job.is_directive_stray => changes.note(
             job,
-            "left to each host, by a comment that may be meant for the commented-out entry above",
+            "left to each host, by a comment that may be meant for a removed or commented-out entry",
         ),
         None => changes.note(job, "left to each host"),
     }

@@ -1,6 +1,7 @@
 //! `dblock block` and `unblock` for a maintenance window.
 
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet};
+use crate::support::store::TestStore;
 use crate::support::wait;
 
 on_every_fleet!(
@@ -226,4 +227,25 @@ fn many_deployments_hide_neither_failures_nor_skips() {
     for text in [status.text(), history.text()] {
         assert!(!text.contains("dblock-commands"), "{text}");
     }
+}
+
+#[test]
+fn wait_fails_if_a_job_runs_under_the_same_name_with_a_checksum() {
+    let store = TestStore::on_server();
+    let block = |key: &str| store.dblock().args(["block", key, "--wait", "1m"]).run();
+    let gate = store.gate();
+    let scheduled = store.run("report-93ae").args(["--every", "1d"]);
+    let running = scheduled.hold(&gate.wait());
+    let unscheduled = store.run("deploy-beef").hold(&gate.wait());
+
+    block("report")
+        .code(77)
+        .says(&["\"report-93ae\" is running"]);
+    store.run("report").job("true").run().code(75);
+    block("deploy").code(0);
+
+    gate.open();
+    running.wait().code(0);
+    unscheduled.wait().code(0);
+    block("report").code(0);
 }

@@ -3,6 +3,7 @@
 
 mod alerts;
 mod ci;
+mod deploying;
 mod morning;
 mod pipelines;
 mod prometheus_rules;

@@ -3,6 +3,7 @@
 pub(crate) mod certificates;
 pub(crate) mod cleanup;
 pub(crate) mod cluster;
+pub(crate) mod cron_host;
 pub(crate) mod daemon;
 pub(crate) mod database;
 pub(crate) mod dblock;

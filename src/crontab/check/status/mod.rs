@@ -20,7 +20,7 @@ use crate::crontab::read::table::Table;
 
 /// Returns at most one remark for each entry. Only the first remark about a rule has the
 /// explanation.
-pub(super) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
+pub(in crate::crontab) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let mut explained = HashSet::new();
     let mut remarks = Vec::new();
     for job in &table.jobs {

@@ -94,6 +94,66 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
 }
 
 #[test]
+fn yes_takes_the_answers_on_where_each_job_runs_and_no_others() {
+    let host = on_server(CRONTAB, "");
+    let unusual = [
+        (ONE, "3"),
+        ("[EVERY/one] ", "one"),
+        (RERUN, "yes"),
+        (TTL, ""),
+        (OUTPUT, ""),
+        (PREFER, ""),
+        (ALERT, ""),
+        (INSTALL, ""),
+    ];
+    assert_eq!(answer(install_on(&host, "web-1"), &unusual), 0);
+    let install_unattended = |name: &str| {
+        let install =
+            format!("unshare -ru sh -c 'hostname {name} && dblock crontab --install --yes'");
+        host.shell(&install).run().code(0)
+    };
+
+    // A deployment writes the crontab afresh and converts it, first on the host that has answered.
+    for name in ["web-1", "web-2", "web-3"] {
+        host.write("installed", CRONTAB, 0o600);
+        install_unattended(name).says(&["the answers given on web-1"]);
+        install_unattended(name).stdout("the crontab is unchanged\n");
+
+        let converted = host.read("installed");
+        assert!(converted.contains("skip\n0 3 * * * restic"), "{converted}");
+        assert!(converted.contains("--tries 1 -- logrotate"), "{converted}");
+        for option in ["PREFER", "--ttl", "--keep-output", "alert"] {
+            assert!(!converted.contains(option), "{converted}");
+        }
+    }
+}
+
+#[test]
+fn yes_takes_the_answers_even_if_one_of_the_hosts_would_lock_no_job() {
+    let to_one = [
+        ("[EVERY/one] ", "one"),
+        (RERUN, ""),
+        (OUTPUT, ""),
+        (PREFER, "no"),
+        (ALERT, "no"),
+        (INSTALL, ""),
+    ];
+    let to_every = [(ONE, "every"), (INSTALL, "")];
+    for (crontab, answers, is_locked) in [
+        ("*/5 * * * * logrotate /etc/app.conf\n", &to_one[..], true),
+        ("*/5 * * * * /opt/sync.sh\n", &to_every[..], false),
+    ] {
+        let host = on_server(crontab, "");
+        assert_eq!(answer(install_on(&host, "web-1"), answers), 0);
+
+        host.write("installed", crontab, 0o600);
+        host.install("--yes").code(0);
+
+        assert_eq!(host.read("installed").contains(" run --every "), is_locked);
+    }
+}
+
+#[test]
 fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them() {
     let invoices = "*/5 * * * * /opt/invoices.sh\n";
     let host = on_server(invoices, "");

@@ -509,6 +509,15 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
         .says(&["jobs of nobody"]);
     assert_eq!(host.read("cron.d/app"), crontab);
 
+    // Root has no use for the advice to be root.
+    host.write("secret", "", 0o600);
+    fs::copy(host.file("secret"), public_file("config.toml")).expect("a copy");
+    let with_settings = format!("DBLOCK_CONFIG={directory}/config.toml\n{crontab}");
+    host.write("with-settings", &with_settings, 0o600);
+    host.install("--yes --format system with-settings")
+        .code(78)
+        .one_line(&["only root may read it; give nobody access to it"]);
+
     chown(public_file("locks"), Some(nobody.uid.as_raw()), None).expect("another owner");
     host.install("--yes cron.d/app").code(0);
     assert!(

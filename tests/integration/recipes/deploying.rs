@@ -1,0 +1,326 @@
+//! The recipes for crontabs that a tool writes, each on two hosts with a real cron and one MariaDB.
+//! All entries are due each minute here, so a test takes two or three.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::time::Duration;
+
+use super::recipe_in;
+use crate::support::cron_host::CronHost;
+use crate::support::skip::skipped;
+use crate::support::store::TestStore;
+use crate::support::{PASSWORD, wait};
+
+const PAGE: &str = include_str!("../../../docs/deploying.md");
+
+/// The limit for a deployment tool on a busy machine, and for three ticks of cron.
+const LIMIT: Duration = Duration::from_secs(240);
+
+/// Logs the minute in which it starts, and fails.
+const FAILING_JOB: &str = "#!/bin/sh
+echo \"$(date +%H:%M) $(basename \"$0\")\" >>/run/shared/runs
+echo 'no warehouse' >&2
+exit 3
+";
+
+/// What supercronic does with a crontab whose entries are all due each minute.
+const SUPERCRONIC: &str = "#!/bin/sh
+while sleep $((60 - $(date +%s) % 60)); do
+    sed 's/^[* ]*//' \"$1\" | while read -r command; do sh -c \"$command\" & done
+done
+";
+
+struct Site {
+    // The hosts come first, so that they are gone before their store is.
+    hosts: Vec<CronHost>,
+    store: TestStore<'static>,
+}
+
+impl Site {
+    /// Returns `None`, and reports a skip, if this machine cannot make the hosts.
+    fn new() -> Option<Self> {
+        let store = TestStore::on_one_server();
+        let shared = store.file("shared");
+        fs::create_dir(&shared).expect("a folder");
+        for name in ["mail", "runs", "ticks"] {
+            fs::write(shared.join(name), "").expect("a file");
+            fs::set_permissions(shared.join(name), Permissions::from_mode(0o666))
+                .expect("its mode");
+        }
+
+        let mut hosts = Vec::new();
+        for name in ["web-1", "web-2"] {
+            let host = CronHost::boot(name, &shared).map_err(skipped).ok()?;
+            host.write("/opt/report.sh", FAILING_JOB);
+            host.write(
+                "/usr/local/bin/tell-slack",
+                "#!/bin/sh\ncat >>/run/shared/mail\n",
+            );
+            host.write(
+                "/etc/cron.d/ticks",
+                "* * * * * root hostname >>/run/shared/ticks\n",
+            );
+            hosts.push(host);
+        }
+        Some(Self { hosts, store })
+    }
+
+    /// Returns the blocks of a recipe, with this site's store and with every entry due each minute.
+    fn recipe(&self, title: &str) -> Vec<String> {
+        let adapt = |code: &str| {
+            code.replace("mysql://jobs@db1/ops", &self.store.url())
+                .replace("'PASSWORD'", &format!("'{PASSWORD}'"))
+                .replace("0 2 * * *", "* * * * *")
+                .replace("*/5 * * * *", "* * * * *")
+                + "\n"
+        };
+        recipe_in(PAGE, title).into_iter().map(adapt).collect()
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        for host in &self.hosts {
+            host.write(path, text);
+        }
+    }
+
+    /// Runs a script on each host in turn, and returns what the last has printed on standard error.
+    #[track_caller]
+    fn run(&self, user: &str, script: &str) -> String {
+        let mut errors = String::new();
+        for host in &self.hosts {
+            let output = host.shell(user, script).start().wait_within(LIMIT).code(0);
+            output.stderr_text().clone_into(&mut errors);
+        }
+        errors
+    }
+
+    /// Does what "Configure the hosts" describes.
+    fn configure(&self) {
+        let url = self.store.url();
+        let settings = format!("url = '{url}'\npassword-file = '/etc/dblock/password'\n");
+        self.write("/etc/dblock/config.toml", &settings);
+        self.write_password("/etc/dblock/password");
+    }
+
+    fn write_password(&self, path: &str) {
+        self.write(path, PASSWORD);
+        self.run("root", &format!("chown deploy {path} && chmod 600 {path}"));
+    }
+
+    /// Does what the lines of a Dockerfile say. The files to copy are in /srv.
+    fn start_containers(&self, dockerfile: &str) {
+        self.write_password("/run/secrets/dblock");
+
+        let mut script = "set -e; cd /srv\n".to_owned();
+        for line in dockerfile.lines() {
+            script += &match line.split_once(' ').expect("an instruction") {
+                ("ENV", variables) => format!("export '{}'\n", variables.replace(' ', "' '")),
+                ("COPY", files) => format!("install -m 644 {files}\n"),
+                ("CMD", command) => format!("({command}) >/dev/null 2>&1 &\n"),
+                _ => panic!("unknown instruction: {line}"),
+            };
+        }
+        self.run("root", &script);
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.store.file("shared").join(name)).expect(name)
+    }
+
+    /// Returns the keys of the jobs that the store expects.
+    fn expected_keys(&self) -> Vec<String> {
+        let status = self.store.dblock().args(["status", "--json"]).run().json();
+        let rows = status.as_array().expect("an array").iter();
+        rows.map(|row| row["key"].as_str().expect("a key").to_owned())
+            .collect()
+    }
+
+    /// Waits for two runs of a job and for a message with these words. Fails if a run was doubled.
+    #[track_caller]
+    fn assert_runs_once_and_reports(&self, job: &str, words: &str) {
+        wait::within(LIMIT, "two runs and a message", || {
+            let (runs, mail) = (self.read("runs"), self.read("mail"));
+            let is_complete = runs.matches(job).count() >= 2 && mail.contains(words);
+            wait::check(is_complete, format!("runs: {runs}; mail: {mail}"))
+        });
+
+        let runs = self.read("runs");
+        let mut distinct = Vec::from_iter(runs.lines());
+        distinct.sort_unstable();
+        distinct.dedup();
+        assert_eq!(distinct.len(), runs.lines().count(), "{runs}");
+    }
+
+    /// Fails unless the cron of each host has been at work.
+    #[track_caller]
+    fn assert_both_crons_ran(&self) {
+        let ticks = self.read("ticks");
+        assert!(
+            ticks.contains("web-1") && ticks.contains("web-2"),
+            "{ticks}"
+        );
+    }
+}
+
+#[test]
+fn slow_ansible() {
+    let Some(site) = Site::new() else { return };
+    let deploy = |playbook: &str| {
+        site.write("/srv/site.yml", playbook);
+        // Each host is its own control node, so that the test needs no SSH.
+        site.run("root", "cd /srv && ansible-playbook -i hosts site.yml >&2");
+    };
+    let inventory =
+        format!("[web]\nlocalhost ansible_connection=local dblock_password='{PASSWORD}'\n");
+    site.write("/srv/hosts", &inventory);
+    site.run("root", "chmod 600 /srv/hosts");
+    site.write("/opt/export.sh", "#!/bin/sh\n");
+    let playbook = site.recipe("Ansible").remove(0);
+
+    deploy(&playbook);
+    assert_eq!(site.expected_keys(), ["export", "report"]);
+
+    site.run("root", "cron");
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    site.assert_both_crons_ran();
+
+    let without_export = playbook
+        .replace("- {key: export", "# {key: export")
+        .replace("removed_jobs: []", "removed_jobs: [export]");
+    deploy(&without_export);
+    assert_eq!(site.expected_keys(), ["report"]);
+    site.run("root", "! grep export /etc/cron.d/app");
+}
+
+#[test]
+fn slow_puppet() {
+    let Some(site) = Site::new() else { return };
+    let deploy = |manifest: &str| {
+        site.write("/srv/site.pp", manifest);
+        // With this option, the status 2 means that changes were made, and none has failed.
+        let apply = "puppet apply --hiera_config /srv/hiera.yaml --detailed-exitcodes /srv/site.pp";
+        site.run("root", &format!("{apply} >&2; [ $? = 2 ]"));
+    };
+    let hierarchy = "version: 5\nhierarchy: [{name: common, path: common.yaml}]\n";
+    site.write("/srv/hiera.yaml", hierarchy);
+    site.write(
+        "/srv/data/common.yaml",
+        &format!("dblock_password: '{PASSWORD}'\n"),
+    );
+    let manifest = site.recipe("Puppet").remove(0);
+
+    deploy(&manifest);
+    assert_eq!(site.expected_keys(), ["report"]);
+
+    site.run("root", "cron");
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    site.assert_both_crons_ran();
+
+    deploy(&manifest.replace("{ 'report':", "{ 'report': ensure => absent,"));
+    assert_eq!(site.expected_keys(), [""; 0]);
+}
+
+#[test]
+fn slow_whenever() {
+    let Some(site) = Site::new() else { return };
+    let [schedule, commands] = &site.recipe("whenever")[..] else {
+        panic!("a schedule and the commands are expected");
+    };
+    let deploy = |schedule: &str| {
+        site.write("/srv/config/schedule.rb", schedule);
+        site.run("deploy", &format!("cd /srv && {commands}"))
+    };
+    site.configure();
+
+    deploy(schedule);
+    assert_eq!(site.expected_keys(), ["report"]);
+
+    site.run("root", "cron");
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    site.assert_both_crons_ran();
+
+    let said = deploy(&schedule.replace("command '/opt/report.sh'", ""));
+    assert!(said.contains("dblock retire report"), "{said}");
+}
+
+#[test]
+fn slow_laravel_and_magento() {
+    let Some(site) = Site::new() else { return };
+    site.configure();
+    // Each start leaves a task behind that outlasts the minute, and must not keep the key.
+    let scheduler = FAILING_JOB.replace("exit 3", "sleep 100 2>/dev/null &");
+    site.write("/usr/bin/php", "#!/bin/sh\nexec \"$@\"\n");
+    site.write("/srv/app/artisan", &scheduler);
+    site.write("/srv/shop/bin/magento", &scheduler);
+    site.write("/srv/crontab", &site.recipe("Laravel and Magento")[0]);
+
+    site.run(
+        "deploy",
+        "dblock crontab --check --strict /srv/crontab && crontab /srv/crontab",
+    );
+    site.run("root", "cron");
+
+    for scheduler in ["artisan", "magento"] {
+        site.assert_runs_once_and_reports(scheduler, "no warehouse");
+    }
+    site.assert_both_crons_ran();
+}
+
+#[test]
+fn slow_image_with_cron() {
+    let Some(site) = Site::new() else { return };
+    let [settings, crontab, dockerfile] = &site.recipe("An image with cron")[..] else {
+        panic!("three files are expected");
+    };
+    site.write("/srv/config.toml", settings);
+    site.write("/srv/crontab", crontab);
+    site.run("root", "rm /usr/sbin/sendmail");
+
+    site.start_containers(dockerfile);
+
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    site.assert_both_crons_ran();
+}
+
+#[test]
+fn slow_image_with_supercronic() {
+    let Some(site) = Site::new() else { return };
+    let [crontab, dockerfile] = &site.recipe("An image with supercronic")[..] else {
+        panic!("two files are expected");
+    };
+    site.write("/usr/local/bin/supercronic", SUPERCRONIC);
+    site.write("/srv/crontab", crontab);
+
+    site.start_containers(dockerfile);
+
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    site.run("root", "pgrep -x supercronic");
+}
+
+#[test]
+fn slow_account_without_root() {
+    let Some(site) = Site::new() else { return };
+    let [set_up, crontab, commands] = &site.recipe("An account without root")[..] else {
+        panic!("the set-up, a crontab and the commands are expected");
+    };
+    site.write("/srv/crontab", crontab);
+    site.run(
+        "root",
+        "mkdir -p /srv/dblock/bin && mv /usr/bin/dblock /srv/dblock/bin &&
+         tar -C /srv -cf /home/deploy/dblock-1-linux-x86_64.tar.gz dblock",
+    );
+
+    // Without settings, the hint names a file that this user can write.
+    let hint = site.run("deploy", "! /srv/dblock/bin/dblock status");
+    assert!(hint.contains(" ~/.config/dblock/config.toml "), "{hint}");
+
+    site.run(
+        "deploy",
+        &format!("set -e\n{set_up}crontab /srv/crontab\n{commands}"),
+    );
+    assert_eq!(site.expected_keys(), ["report"]);
+
+    site.run("root", "cron");
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    site.assert_both_crons_ran();
+}

@@ -1,0 +1,104 @@
+//! A throwaway Debian host with a real cron, Ansible, Puppet and whenever. Needs root.
+//!
+//! It has its own name and processes, and a private copy of this machine's files. It shares the
+//! network, and so reaches the tests' servers on the loopback interface.
+
+use std::env;
+use std::path::Path;
+
+use nix::unistd::geteuid;
+
+use super::dblock::{Dblock, PROGRAM};
+use super::running::Running;
+
+/// Where `tests/servers` has unpacked cron and the deployment tools.
+const TOOLS: &str = "DBLOCK_TEST_DEPLOYMENT_TOOLS";
+
+/// Makes the host, prints a line, and waits. It stops at the first error, so that nothing is
+/// written unless the overlays are in place.
+const BOOT: &str = r#"
+set -e
+name=$1 tools=$2 dblock=$3 shared=$4
+hostname "$name"
+mount -t tmpfs none /run
+for folder in etc usr var; do
+    mkdir -p /run/layers/$folder /run/layers/$folder.work
+    mount -t overlay none /$folder \
+        -o "lowerdir=$tools/$folder:/$folder,upperdir=/run/layers/$folder,workdir=/run/layers/$folder.work"
+done
+install "$dblock" /usr/bin/dblock
+mkdir /run/shared
+mount --bind "$shared" /run/shared
+
+# Nothing of this machine's own jobs and settings may take effect.
+for folder in /etc/cron.d /etc/dblock /etc/mysql /var/spool/cron /home /opt /root /srv; do
+    mkdir -p $folder
+    mount -t tmpfs -o mode=755 none $folder
+done
+mount -t tmpfs none /tmp
+: >/etc/crontab
+echo "127.0.0.1 localhost $name" >/etc/hosts
+
+# What the installation of the packages would have done.
+groupadd --force --system crontab
+install -d -m 1730 -g crontab /var/spool/cron/crontabs
+chgrp crontab /usr/bin/crontab
+chmod 2755 /usr/bin/crontab
+# In a container, this module may have no right to do its work.
+sed -i /pam_loginuid/d /etc/pam.d/cron
+
+! id deploy >/dev/null 2>&1 || userdel deploy
+useradd --create-home deploy
+printf '#!/bin/sh\ncat >>/run/shared/mail\n' >/usr/sbin/sendmail.new
+chmod 755 /usr/sbin/sendmail.new
+mv /usr/sbin/sendmail.new /usr/sbin/sendmail
+
+echo ready
+# As the first process, the shell collects the orphans. They all die with it.
+sleep 600 & wait
+"#;
+
+/// A running host with the user `deploy`. Its cron has yet to be started.
+pub(crate) struct CronHost {
+    init: Running,
+}
+
+impl CronHost {
+    /// Starts a host that sees the folder `shared` as `/run/shared`, and appends its mail to the
+    /// file `mail` there. The error says why this machine cannot do that.
+    pub(crate) fn boot(name: &str, shared: &Path) -> Result<Self, &'static str> {
+        if !geteuid().is_root() {
+            return Err("only root can make a host");
+        }
+        let tools = env::var_os(TOOLS).ok_or("'tests/run deploying' fetches the tools")?;
+
+        let mut init = Dblock::program("unshare")
+            .args(["--mount", "--uts", "--pid", "--fork", "--kill-child"])
+            .args(["--mount-proc", "sh", "-c", BOOT, "sh", name])
+            .arg(tools)
+            .arg(PROGRAM)
+            .arg(shared)
+            .env("PATH", "/usr/sbin:/usr/bin")
+            .start();
+        assert_eq!(init.lines(1), ["ready"]);
+        Ok(Self { init })
+    }
+
+    /// Returns the words that run a command on this host.
+    fn entrance(&self) -> String {
+        let pid = self.init.pid();
+        format!("nsenter --target {pid} --mount --uts --pid=/proc/{pid}/ns/pid_for_children")
+    }
+
+    /// Returns a script that a user runs in a login shell on this host.
+    pub(crate) fn shell(&self, user: &str, script: &str) -> Dblock {
+        let login = "env -i LANG=C.UTF-8 /usr/sbin/runuser -w LANG -s /bin/sh -l \"$1\" -c \"$2\"";
+        Dblock::shell(&format!("exec {} {login}", self.entrance())).args(["sh", user, script])
+    }
+
+    /// Writes an executable file as root, with its folder.
+    pub(crate) fn write(&self, path: &str, text: &str) {
+        let script = format!("mkdir -p \"$(dirname {path})\" && cat >{path} && chmod 755 {path}");
+        self.shell("root", &script).stdin(text).run().code(0);
+    }
+}
