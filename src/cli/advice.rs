@@ -99,6 +99,9 @@ const INTENTS: &[Intent] = &[
     },
 ];
 
+/// The heading in docs/tasks.md for somebody who has tried `alert --test`.
+const TEST_ALERT: &str = "Send a test alert";
+
 /// The commands that do no harm to somebody who has meant another one.
 const HARMLESS: &str = "status history metrics check doctor config show completions help";
 
@@ -150,6 +153,15 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             format!("put -- before the command: --wait -- {value}")
         }
         (ErrorKind::ValueValidation, _) if takes_duration => advice_on_months(value)?,
+        (ErrorKind::UnknownArgument, "run") if argument == "--schedule" => {
+            "the schedule goes after --every: --every '0 2 * * *'".to_owned()
+        }
+        (ErrorKind::UnknownArgument, "crontab") if argument == "--dry-run" => {
+            "without --install, it only prints the result: 'crontab -l | dblock crontab'".to_owned()
+        }
+        (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
+            format!("let a job fail on purpose; docs/tasks.md has more under \"{TEST_ALERT}\"")
+        }
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()
         }
@@ -187,7 +199,8 @@ mod tests {
     #[test]
     fn each_task_that_an_answer_names_is_in_the_manual() {
         let page = include_str!("../../docs/tasks.md");
-        for task in INTENTS.iter().filter_map(|intent| intent.task) {
+        let tasks = INTENTS.iter().filter_map(|intent| intent.task);
+        for task in tasks.chain([TEST_ALERT]) {
             assert!(page.contains(&format!("\n## {task}\n")), "{task}");
         }
     }

@@ -62,16 +62,29 @@ const GROUPS: &[(&str, &[&str])] = &[
 ];
 
 /// The options that `dblock run -h` shows. With them it has to fit on a screen of 80 by 40.
-const COMMON_RUN_OPTIONS: &[&str] = &[
-    "key",
-    "ttl",
-    "wait",
-    "busy-exit",
-    "every",
-    "tries",
-    "timeout",
-    "on-failure",
-    "keep-output",
+const COMMON_RUN_OPTIONS: &str =
+    "key ttl wait busy-exit every tries timeout on-failure keep-output";
+
+/// The options of `dblock run --help`, by what the reader wants. The others follow under the headings
+/// that they have in the man page.
+const RUN_OPTION_GROUPS: &[(&str, &str)] = &[
+    ("The lock", "key ttl wait no-wait busy-exit"),
+    (
+        "Run on a schedule",
+        "every tries at-most-once grace prefer trigger",
+    ),
+    ("Run once, or in order", "once once-per at-least order"),
+    ("Several holders", "slots slot-by shared reentrant"),
+    (
+        "Stop the job",
+        "timeout kill-after kill-mode leftovers lock-delay",
+    ),
+    (
+        "The job's result and output",
+        "success-exit keep-output output-on-failure report",
+    ),
+    ("Hooks", "on-success on-failure on-busy on-lost"),
+    ("Other", "note wake pass-credentials help"),
 ];
 
 /// The number of lines of its examples that `dblock run -h` shows, with the heading.
@@ -139,26 +152,101 @@ pub fn with_help(mut command: Command) -> Command {
         .after_help("'dblock help COMMAND' describes a command.")
 }
 
-/// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on.
+/// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on. The
+/// lists are laid out here, because clap's long form takes four lines or more for each option.
 fn in_two_layers(run: Command) -> Command {
     let examples = examples(RUN_PAGE);
-    let run = run.mut_args(|arg| {
-        let is_rare = arg
-            .get_long()
-            .is_some_and(|name| !COMMON_RUN_OPTIONS.contains(&name));
-        arg.hide_short_help(is_rare)
-    });
-    run.before_help(examples[..SHORT_EXAMPLES].join("\n"))
+    let short_help = format!(
+        "{}{CONNECTION}\n\
+         All options, the job's variables and the exit statuses: 'dblock run --help'",
+        option_list("Options", &options_named(&run, COMMON_RUN_OPTIONS)),
+    );
+    let long_help = format!(
+        "{}Variables of the job:\n{}\nExit status:\n{}\n{OTHER_STATUSES}\n\
+         More about each option, hooks and signals: 'man dblock-run'",
+        grouped_options(&run),
+        job_variables(),
+        run_statuses(),
+    );
+
+    run.help_template(TEMPLATE.replace("\n\n{all-args}", ""))
+        .before_help(examples[..SHORT_EXAMPLES].join("\n"))
         .before_long_help(examples.join("\n"))
-        .after_help(format!(
-            "{CONNECTION}\nAll options, the job's variables and the exit statuses: 'dblock run --help'"
-        ))
-        .after_long_help(format!(
-            "Variables of the job:\n{}\nExit status:\n{}\n{OTHER_STATUSES}\n\
-             Hooks, signals and more: 'man dblock-run'",
-            job_variables(),
-            run_statuses(),
-        ))
+        .after_help(short_help)
+        .after_long_help(long_help)
+}
+
+fn grouped_options(run: &Command) -> String {
+    let mut groups = Vec::new();
+    for (title, names) in RUN_OPTION_GROUPS {
+        groups.push((*title, options_named(run, names)));
+    }
+
+    for option in run.get_arguments() {
+        let is_listed = groups.iter().any(|(_, options)| options.contains(&option));
+        if is_listed || option.is_positional() {
+            continue;
+        }
+        let heading = option.get_help_heading().unwrap_or_default();
+        match groups.iter_mut().find(|(title, _)| *title == heading) {
+            Some((_, options)) => options.push(option),
+            None => groups.push((heading, vec![option])),
+        }
+    }
+
+    let lists = groups
+        .iter()
+        .map(|(title, options)| option_list(title, options));
+    lists.collect()
+}
+
+/// Returns the options with these long names, which have spaces between them.
+fn options_named<'a>(command: &'a Command, names: &str) -> Vec<&'a Arg> {
+    let mut options = Vec::new();
+    for name in names.split(' ') {
+        options.extend(
+            command
+                .get_arguments()
+                .find(|it| it.get_long() == Some(name)),
+        );
+    }
+    options
+}
+
+fn option_list(title: &str, options: &[&Arg]) -> String {
+    let terms = options.iter().map(|option| match option.get_short() {
+        Some(letter) => format!("-{letter}, {option}"),
+        None => format!("    {option}"),
+    });
+    let terms = Vec::from_iter(terms);
+    let width = terms.iter().map(String::len).max().unwrap_or(0);
+
+    let mut list = format!("{title}:\n");
+    for (term, option) in terms.iter().zip(options) {
+        list += &entry(term, width, &summary(option));
+    }
+    list + "\n"
+}
+
+/// Returns the first paragraph of an option's help, with its values and its default.
+fn summary(option: &Arg) -> String {
+    let mut text = option
+        .get_help()
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    if !option.get_action().takes_values() {
+        return text;
+    }
+
+    let values = option.get_possible_values();
+    if !values.is_empty() {
+        let names = Vec::from_iter(values.iter().map(|value| value.get_name()));
+        text += &format!(" [{}]", names.join(", "));
+    }
+    if let [default] = option.get_default_values() {
+        text += &format!(" [default: {}]", default.display());
+    }
+    text
 }
 
 fn grouped_commands(dblock: &Command) -> String {
@@ -261,7 +349,7 @@ mod tests {
         // The prompt takes the fortieth line.
         assert!(help.lines().count() < 40, "{help}");
         assert!(help.lines().all(|line| line.len() <= 80), "{help}");
-        for option in COMMON_RUN_OPTIONS {
+        for option in COMMON_RUN_OPTIONS.split(' ') {
             assert!(lists(&help, option), "--{option}: {help}");
         }
         assert!(help.contains("./deploy.sh\n\nUsage:"), "{help}");
@@ -282,6 +370,18 @@ mod tests {
             assert!(long.contains(&format!("\n  {term} ")), "{term}: {long}");
         }
         assert!(!long.contains("status --check"), "{long}");
+    }
+
+    #[test]
+    fn each_option_of_the_lock_and_the_job_has_a_group_and_the_schedule_comes_early() {
+        let long = help("dblock run --help");
+
+        assert!(
+            !long.contains("\nLock:") && !long.contains("\nJob:"),
+            "{long}"
+        );
+        let beginning = Vec::from_iter(long.lines().take(30)).join("\n");
+        assert!(lists(&beginning, "every"), "{long}");
     }
 
     #[test]

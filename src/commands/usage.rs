@@ -8,7 +8,7 @@ use super::crontab::pass_through;
 use crate::cli;
 use crate::exit::{Exit, Status};
 use crate::masking;
-use crate::output::{self, Console};
+use crate::output::{self, Console, ErrorMessage};
 use crate::url;
 
 /// Prints the requested help, or one line about what is wrong with the command line.
@@ -31,7 +31,11 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
         pass_through(args);
     }
     let line = in_one_line(&error, args, command);
-    Console::default().warn(&redacted(&masking::without_passwords(&line)));
+    let line = redacted(&masking::without_passwords(&line));
+
+    // The mistake and the tip may have semicolons of their own.
+    let (problem, advice) = line.split_at(line.rfind("; see '").unwrap_or(line.len()));
+    Console::default().error(&ErrorMessage::new(problem, advice));
     Status::Usage.into()
 }
 

@@ -169,7 +169,7 @@ impl<'a> Rerun<'a> {
                 NextStep::Command(resolve(facts)),
             ));
         } else if kind.policy().symptom == Symptom::FailedRun {
-            diagnosis = diagnosis.followed_by("if done", resolve(facts));
+            diagnosis = diagnosis.followed_by("dismiss", resolve(facts));
         }
         if effect.is_empty() {
             diagnosis
@@ -192,7 +192,7 @@ fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun: Option<String>) -
     let rerun = FollowUp::new("if safe", "if it is safe to run it again", rerun);
     diagnosis
         .and(FollowUp::new(
-            "if done",
+            "dismiss",
             "once the work is done",
             NextStep::Command(resolve(facts)),
         ))

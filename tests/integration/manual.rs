@@ -8,7 +8,8 @@ use crate::recipes::standard_entry;
 use crate::support::dblock::Dblock;
 
 /// The pages that the messages and the man pages of released versions name.
-const NAMED_BY_RELEASES: &str = "coming-from fencing logins recipes schedules stores upgrading";
+const NAMED_BY_RELEASES: &str =
+    "coming-from fencing guarantee logins recipes schedules setup stores tasks upgrading";
 
 fn files_in(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).expect("a folder");
@@ -16,7 +17,8 @@ fn files_in(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn pages() -> impl Iterator<Item = (PathBuf, String)> {
-    let files = [files_in(root()), files_in(&root().join("docs"))].concat();
+    let folders = ["", "docs", "docs/development"];
+    let files = folders.map(|name| files_in(&root().join(name))).concat();
     let is_page = |path: &PathBuf| path.extension().is_some_and(|end| end == "md");
     let pages = files.into_iter().filter(is_page);
     pages.map(|path| (path.clone(), fs::read_to_string(path).expect("a page")))
@@ -35,13 +37,11 @@ fn has_anchor(page: &Path, anchor: &str) -> bool {
 
 #[test]
 fn each_link_leads_to_a_page_and_a_heading() {
-    // Releases are beside the repository, on the site that has it.
-    let elsewhere = ["http", "../../../releases"];
     let mut broken = Vec::new();
     for (page, text) in pages() {
         let links = text.split("](").skip(1);
         let links = links.filter_map(|rest| rest.split(')').next());
-        for link in links.filter(|link| !elsewhere.iter().any(|site| link.starts_with(site))) {
+        for link in links.filter(|link| !link.starts_with("http")) {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() {
                 page.clone()

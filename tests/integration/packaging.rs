@@ -25,15 +25,20 @@ fn the_packages_hold_all_pages_and_completions() {
 
 #[test]
 fn the_packages_hold_the_manual() {
-    assert!(read("packaging/build").contains("for page in README.md SECURITY.md docs/*;"));
+    let pages = "for page in README.md SECURITY.md docs/*.* docs/development/*;";
+    assert!(read("packaging/build").contains(pages));
+
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    for entry in fs::read_dir(docs).expect("the folder is there") {
-        let path = entry.expect("an entry").path();
-        assert!(
-            path.is_file(),
-            "packaging/build leaves out {}",
-            path.display()
-        );
+    for folder in [docs.clone(), docs.join("development")] {
+        for entry in fs::read_dir(folder).expect("the folder is there") {
+            let path = entry.expect("an entry").path();
+            let is_page = path.is_file() && path.extension().is_some();
+            assert!(
+                is_page || path == docs.join("development"),
+                "packaging/build leaves out {}",
+                path.display()
+            );
+        }
     }
 }
 

@@ -163,6 +163,10 @@ impl Dialogue {
             "all jobs can stay on one host while that is up, as they did under cron; the other hosts need \
              the same line for that",
         );
+        self.say(
+            "but if a job fails only on that host, as after a bad deployment, each of its runs fails \
+             until you step in",
+        );
         self.choose(&format!("Prefer {host}?"), [("yes", true), ("no", false)])
     }
 

@@ -39,8 +39,12 @@ pub(super) fn question(
                 Some(revocation) => format!("  was already {revocation}"),
                 None => format!("  stops {command} on {host} (SIGTERM, then SIGKILL)"),
             });
-            // A full TTL, because the holder may renew before the user answers.
-            lines.push(format!("  frees the key within {ttl}; {next}"));
+            // At worst a full TTL, because the holder may renew before the user answers.
+            lines.push(if has_missed_renewal(row) {
+                format!("  frees the key within {ttl}; {next}")
+            } else {
+                format!("  frees the key within {ttl}, usually in seconds; {next}")
+            });
         } else {
             if row.state.is_live() && row.kind == Kind::Acquire {
                 lines.push(format!(
@@ -68,11 +72,14 @@ pub(super) fn danger(row: &Holder) -> Option<String> {
     ))
 }
 
+/// A lease is renewed when a third of it has passed, so half of it is a sign of a dead holder.
+fn has_missed_renewal(row: &Holder) -> bool {
+    row.state == State::Held && row.silent() > row.ttl / 2
+}
+
 /// Suggests `--now` if a holder may be dead.
 pub(super) fn advice(row: &Holder) -> Option<String> {
-    // A lease is renewed when a third of it has passed.
-    let has_missed_renewal = row.state == State::Held && row.silent() > row.ttl / 2;
-    (has_job(row) && has_missed_renewal).then(|| {
+    (has_job(row) && has_missed_renewal(row)).then(|| {
         format!(
             "{} has not renewed for {}; if it is dead, --now frees the key at once",
             row.claimant.host,

@@ -221,6 +221,9 @@ fn draw(
     if grouping == LanesArg::Key && query.host.is_none() {
         timeline.add_troubles(&overview);
     }
+    if args.html.is_some() {
+        timeline.trim_empty_beginning();
+    }
     let outputs = session.optional(|store| store.outputs(&view::quoted(&timeline)))?;
     match &args.html {
         None => output::print(&view::chart(&timeline, &overview, &outputs, screen()))?,

@@ -6,7 +6,7 @@ use crate::lock::{Cause, Claimant, Entry, Key, Kind, Skips, State};
 use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone, max_width, quoted, width, wrapped};
 use crate::output::sentences::{at_host, note};
-use crate::output::table::{column, table};
+use crate::output::table::{WHOLE, column, table};
 use crate::output::text::{local, moment, plain, rough};
 use crate::system::clock;
 use crate::system::moment::HostTime;
@@ -56,13 +56,33 @@ impl HistoryTable {
             ended.unwrap_or_else(|| "?".to_owned()),
             entry.grant.key.to_string(),
             slot.unwrap_or_default(),
-            holder(entry.kind, &entry.claimant),
+            self.holder_cell(entry),
             entry.waited.map_or_else(|| "?".to_owned(), rough),
             rough(entry.held),
             outcome(entry),
             command(entry.kind, &entry.claimant),
             remark(entry).unwrap_or_default(),
         ]
+    }
+
+    /// Returns the holder. If that is too long for the screen, the user goes first, and then the
+    /// domain, because the host and the pid are what leads to a process.
+    fn holder_cell(&self, entry: &Entry) -> String {
+        let room = max_width(self.screen) / 8 * 3;
+        let whole = holder(entry.kind, &entry.claimant);
+        if width(&whole) <= room {
+            return whole;
+        }
+
+        let host = plain(&entry.claimant.host);
+        let pid = match entry.kind {
+            Kind::Run => format!(":{}", entry.claimant.pid),
+            Kind::Acquire | Kind::Block => String::new(),
+        };
+        match host.split_once('.') {
+            Some((name, _domain)) if width(&host) + pid.len() > room => format!("{name}{pid}"),
+            _ => host + &pid,
+        }
     }
 
     /// Widens the columns to fit these entries.
@@ -85,7 +105,7 @@ impl HistoryTable {
             column("ENDED", 16, 0).in_zone(self.now),
             column("KEY", 12, 0),
             column("SLOT", 4, 5),
-            column("HOLDER", 16, 2),
+            column("HOLDER", WHOLE, 2),
             column("WAITED", 6, 6),
             column("HELD", 6, 0),
             column("OUTCOME", 10, 0).painted(),
@@ -289,6 +309,33 @@ mod tests {
     use super::*;
     use crate::lock::Ending;
     use crate::views::history::timeline::tests::entry;
+
+    #[test]
+    fn at_80_columns_the_host_and_the_pid_are_whole() {
+        let mut run = entry(
+            "nightly-report-5a19",
+            "web-1.example.com",
+            0,
+            6000,
+            Ending::Exited,
+        );
+        run.claimant.user = "www-data".to_owned();
+        run.claimant.pid = 4_194_301;
+        run.claimant.command = "/opt/application/bin/report --all --format csv".to_owned();
+        let screen = Screen {
+            width: 80,
+            height: 24,
+            color: false,
+        };
+
+        let mut in_the_cloud = run.clone();
+        in_the_cloud.claimant.host = "ip-10-20-30-40.eu-central-1.compute.internal".to_owned();
+
+        let text = history_table(&[run, in_the_cloud], Some(screen));
+
+        assert!(text.contains(" web-1.example.com:4194301 "), "{text}");
+        assert!(text.contains(" ip-10-20-30-40:4194301 "), "{text}");
+    }
 
     #[test]
     fn a_narrow_screen_still_ends_with_the_newest_entry() {

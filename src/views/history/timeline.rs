@@ -298,6 +298,21 @@ impl<'a> HistoryChart<'a> {
         }
     }
 
+    /// Lets the chart begin with its first run, missed due time or skip, if that is later than its
+    /// beginning. A job that is a day old would otherwise fill only the edge of a month.
+    pub(crate) fn trim_empty_beginning(&mut self) {
+        let mut starts = Vec::new();
+        for lane in self.lanes.values() {
+            starts.extend(lane.bars.iter().map(|bar| bar.from));
+            starts.extend(&lane.missed);
+            starts.extend(lane.skips.iter().map(|skips| skips.hour));
+        }
+
+        if let Some(first) = starts.into_iter().min() {
+            self.from = self.from.max(first);
+        }
+    }
+
     /// Returns the lanes, those in trouble first.
     pub(super) fn ordered(&self) -> Vec<(&'a str, &Lane<'a>)> {
         let mut lanes = Vec::from_iter(self.lanes.iter().map(|(name, lane)| (*name, lane)));
@@ -480,6 +495,27 @@ pub(super) mod tests {
         assert_eq!(span(1500, None), (1000, 2000));
         let nothing = HistoryChart::new(&[], &[], &[], LanesArg::Key, HOUR, None);
         assert_eq!((nothing.from, nothing.length()), (0, HOUR));
+    }
+
+    #[test]
+    fn a_trimmed_chart_begins_with_its_first_run_or_missed_due_time() {
+        let overview = overview_of(&[("k", "cron, ok 54h")]);
+        let now = overview.now.unix_millis();
+        let entries = [entry("a", "h", now - HOUR, now, Ending::Exited)];
+        let start = |days: u64, has_troubles| {
+            let since = Some(Duration::from_secs(days * 86_400));
+            let mut timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, now, since);
+            if has_troubles {
+                timeline.add_troubles(&overview);
+            }
+            timeline.trim_empty_beginning();
+            timeline.from
+        };
+
+        assert_eq!(start(30, false), now - HOUR);
+        // It is 08:00, and the job was due at 02:00 yesterday.
+        assert_eq!(start(30, true), now - 30 * HOUR);
+        assert_eq!(start(0, false), now);
     }
 
     #[test]

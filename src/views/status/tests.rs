@@ -157,7 +157,7 @@ fn a_card_answers_what_people_ask() {
   next due  NEXT
   do now    cd /srv && dblock run --key k --every 1d --trigger manual -- ./job.sh
             as deploy on web-2, once the cause is fixed; first export any variables that the job needs
-  if done   dblock resolve k --reason TEXT
+  dismiss   dblock resolve k --reason TEXT
 ";
     let scenario = "daily, ok 2d, failed 1h";
     let failing =

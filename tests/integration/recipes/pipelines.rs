@@ -154,7 +154,7 @@ fn old_build_is_not_deployed() {
 #[test]
 fn readers_two_locks_and_time_to_stop() {
     let host = Host::new(&["report.sh", "reload.sh", "sync.sh", "terraform"]);
-    for title in ["Many readers", "Two locks", "Time to stop"] {
+    for title in ["Many readers", "Two locks", "Graceful shutdown"] {
         host.call(line(title)).run().code(0).quiet();
     }
     assert_eq!(

@@ -20,8 +20,18 @@ const INVOICES: &str =
 fn assert_shown_as_written(morning: &Morning, task: &str) {
     let (commands, shown) = session(recipe_in(PAGE, task)[0]);
     let output = morning.in_terminal(&commands.join("\n")).run();
+
+    // The page may leave out the beginning.
+    let mut screen = Vec::from_iter(output.text().lines());
+    let shown = match shown.strip_prefix("…\n") {
+        Some(end) => {
+            screen.drain(..screen.len().saturating_sub(end.lines().count()));
+            end
+        }
+        None => &shown,
+    };
     assert!(
-        is_like(output.text(), &shown, &[]),
+        is_like(&screen.join("\n"), shown, &[]),
         "{task}\n{}",
         output.text()
     );
@@ -56,6 +66,37 @@ fn a_failed_job_runs_again_once_by_its_suggested_command_and_then_by_hand() {
     for (command, runs) in [(suggested, 2), (suggested, 2), (by_hand, 3)] {
         morning.in_terminal(&command[2..]).run().code(0);
         assert_eq!(morning.host.calls().matches("report.sh").count(), runs);
+    }
+}
+
+#[test]
+fn a_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
+    let host = Host::new(&[]);
+    let [fail, retire] = recipe_in(PAGE, "Send a test alert")[..] else {
+        panic!("two commands are expected");
+    };
+    let round = || host.call("dblock alert").run().code(0).text().to_owned();
+
+    host.call(fail).run().code(1);
+    let page = round();
+    assert!(page.contains("test-alert: FAILING"), "{page}");
+
+    host.call(retire).run().code(0);
+    let end = round();
+    assert!(end.contains("test-alert: "), "{end}");
+    assert_eq!(round(), "");
+    host.call("dblock status --check").run().code(0);
+}
+
+#[test]
+fn options_of_other_programs_get_a_hint() {
+    let host = Host::new(&[]);
+    for (command, hint) in [
+        ("dblock run --key k --schedule @daily -- true", "--every"),
+        ("dblock crontab --dry-run", "without --install"),
+        ("dblock alert --test", "Send a test alert"),
+    ] {
+        host.call(command).run().code(64).one_line(&[hint]);
     }
 }
 
@@ -125,6 +166,9 @@ fn a_job_that_is_stopped_until_its_next_due_time_does_not_start_again() {
         host.call(&confirmed).run().code(0);
     }
     first.wait().code(76);
+
+    // Instead of waiting for the block to run out, the test brings its end forward.
+    host.call("dblock block report --for 1s").run().code(0);
     second.wait().code(0);
     assert_eq!(host.calls(), "report.sh \n");
 }

@@ -240,7 +240,7 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
     let Some(run) = truth.run_at(page.at) else {
         return false;
     };
-    // alerts.md: STUCK is only a warning "while the run is within its grace". upgrading.md: 0.2.2 "still
+    // alerts.md: STUCK is only a warning "while the run is within its grace". upgrading-older.md: 0.2.2 "still
     // sends STUCK and FAILING as critical".
     let is_past_grace =
         |due: &&DueTime| due.at <= run.life.start && truth.is_past_grace(due, page.at);

@@ -69,7 +69,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     {
         return Some("a run begins later than --wait allows");
     }
-    // upgrading.md: 0.2.2 "still runs a job with an interval" that was resolved.
+    // upgrading-older.md: 0.2.2 "still runs a job with an interval" that was resolved.
     let ignores_resolution = job.is_interval && truth.is_oldest_version(run.host);
     let due = truth.dues.iter().find(|due| due.at == run.due)?;
     // A resolution does nothing to a due time that has had its success.
@@ -90,7 +90,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
     let failures = by_cron()
         .filter(|it| it.end == SimulatedRunState::Failed && it.is_recorded)
         .count();
-    // jobs.md: "Only the first interruption of a due time is free". upgrading.md: before 0.2.3, "only further
+    // jobs.md: "Only the first interruption of a due time is free". upgrading-older.md: before 0.2.3, "only further
     // crashes use up tries".
     let has_old_host =
         by_cron().any(|it| truth.is_oldest_version(it.host)) || truth.is_oldest_version(run.host);

@@ -64,7 +64,7 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violat
     if is_lost_in_edit && !truth.has_begun(due, truth.scenario.end) {
         return;
     }
-    // upgrading.md: 0.2.2 "takes dblock resolve for a success", and so records no gap for a due time that was left open.
+    // upgrading-older.md: 0.2.2 "takes dblock resolve for a success", and so records no gap for a due time that was left open.
     let next_success = truth.successes().find(|run| run.life.end > due.at);
     if let Some(run) = next_success.filter(|run| truth.is_oldest_version(run.host))
         && (truth.commands("resolve")).any(|it| (due.at..run.life.end).contains(&it.at))
@@ -143,7 +143,7 @@ fn is_next_to_undeclared_edit(truth: &Truth<'_>, due: &DueTime) -> bool {
 
 /// Without an alert line, a host that sees a run fail or lost has to say so.
 fn check_mail(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
-    // A job that fails prints its own error. upgrading.md: if a host of 0.2.2 "is shut down, its job's end
+    // A job that fails prints its own error. upgrading-older.md: if a host of 0.2.2 "is shut down, its job's end
     // uses up a try", so the other hosts take that for a failure.
     let has_failed = truth.runs_for(due.at).any(|run| {
         run.end == SimulatedRunState::Failed
@@ -194,7 +194,7 @@ fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
         let are_crons = first.by == Starter::Cron && second.by == Starter::Cron;
         let is_restart =
             are_crons && first.end == SimulatedRunState::Interrupted && first.due == second.due;
-        // upgrading.md: "There is no warning if two such hosts hand over a job", and such a host's own
+        // upgrading-older.md: "There is no warning if two such hosts hand over a job", and such a host's own
         // shutdown counts as a failure.
         let may_be_unknown = truth.is_oldest_version(first.host)
             || truth.has_restore_in(first.life.start..truth.scenario.end)

@@ -102,7 +102,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let last_run = truth
         .last_run_ended_by(now)
         .filter(|run| is_known(run) && !is_restored);
-    // upgrading.md: if a host of 0.2.2 "is shut down, its job's end uses up a try", like a failure.
+    // upgrading-older.md: if a host of 0.2.2 "is shut down, its job's end uses up a try", like a failure.
     if let Some(run) = last_run
         .filter(|run| !truth.is_oldest_version(run.host) && !truth.is_oldest_version(sent.host))
     {
@@ -121,7 +121,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             .successes()
             .any(|run| run.life.end <= now && text.ends_with(&host_name(run.host)))
     {
-        // upgrading.md: 0.2.2 "takes dblock resolve for a success on a host called (resolved)".
+        // upgrading-older.md: 0.2.2 "takes dblock resolve for a success on a host called (resolved)".
         return (!truth.is_oldest_version(sent.host)).then_some("a success is made up");
     }
     let is_lost = |due: &&DueTime| {
@@ -177,7 +177,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     {
         return Some("a job that a host has just tried is called not tried");
     }
-    // upgrading.md: 0.2.2 "takes dblock resolve for a success", which then has no start that fits it.
+    // upgrading-older.md: 0.2.2 "takes dblock resolve for a success", which then has no start that fits it.
     let is_misled = truth.is_oldest_version(sent.host)
         && truth.has_restore_in(0..now)
         && truth.commands("resolve").any(|it| it.at < now);

@@ -27,22 +27,26 @@ fn outline(refusal: &str) -> Option<(&str, &str)> {
 #[test]
 fn each_line_works_as_written() {
     let server = Server::start();
-    let real = |text: &str| {
-        text.replace("db1", &server.host())
-            .replace("'PASSWORD'", &format!("'{PASSWORD}'"))
-            .replace(":PASSWORD@", &format!(":{PASSWORD}@"))
-    };
-    for statement in blocks_in("sql").concat().lines() {
-        server.execute(&real(statement));
-    }
     let host = Host::new(&["report.sh", "logrotate"]);
+    host.program("sudo", "#!/bin/sh\nexec \"$@\"");
+    let as_administrator = format!("mysql --user root --socket {}", server.socket().display());
+    let settings = host.store.file(".config/dblock").display().to_string();
+    let real = |text: &str| {
+        text.replace("mysql --host db1 --user root -p", &as_administrator)
+            .replace("db1", &server.host())
+            .replace("'PASSWORD'", &format!("'{PASSWORD}'"))
+            .replace("/etc/dblock", &settings)
+    };
     let gate = host.store.gate();
     host.program("job.sh", &format!("echo $$; {}", gate.wait()));
     let call = |script: &str| {
-        let call = host.call(&real(script)).env("HOME", host.store.file(""));
+        let call = host
+            .call("exec bash -c \"$SCRIPT\"")
+            .env("SCRIPT", real(script));
+        let call = call.env("HOME", host.store.file(""));
         call.env_remove("DBLOCK_URL").env_remove("DBLOCK_PASSWORD")
     };
-    let [first_steps, first_host, second_host] = blocks_in("console")[..] else {
+    let [first_steps, database, first_host, second_host] = blocks_in("console")[..] else {
         panic!("the README has other examples than this test knows");
     };
 
@@ -50,29 +54,24 @@ fn each_line_works_as_written() {
     let hello = commands[0].replace("cargo run --", "dblock");
     call(&hello).run().code(0).stdout(shown);
 
-    let (mut commands, shown) = session(first_host);
-    commands.retain(|command| !command.starts_with("sudo ") && !command.starts_with("cargo "));
+    let (commands, _) = session(database);
+    call(&format!("set -e\n{}", commands.join("\n")))
+        .run()
+        .code(0);
+
+    let (commands, shown) = session(first_host);
     let mut holder = call(&format!("set -e\n{}", commands.join("\n"))).start();
     holder.job();
     let (second_commands, refusal) = session(second_host);
     // The README shows a terminal. In a pipe, the message is one line.
     let refusal = refusal.replace("\nhint: ", "; ");
-    let second = call(&format!(
-        "exec 2>&1\n{}\n{}",
-        commands[0],
-        second_commands.join("\n")
-    ))
-    .run();
+    let second = call(&format!("exec 2>&1\n{}", second_commands.join("\n"))).run();
     assert_eq!(outline(second.text()), outline(&refusal));
     assert!(outline(&refusal).is_some_and(|(_, end)| end.ends_with("\n75\n")));
     gate.open();
     assert_eq!(holder.wait().code(0).stderr_text(), shown);
 
-    let save_password = format!("umask 077; echo {PASSWORD} >~/password");
-    call(&save_password).run().code(0);
-    let crontab = blocks_in("crontab")
-        .concat()
-        .replace("/etc/dblock", "$HOME");
+    let crontab = blocks_in("crontab").concat();
     let lines = crontab
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'));
