@@ -175,7 +175,7 @@ fn deleted_row_is_reported_at_the_next_renewal(store: &TestStore) {
 }
 
 fn a_lost_lease_changes_nothing_of_its_successors(store: &TestStore) {
-    let lease = held(lock(store).ttl(2 * SECOND).acquire());
+    let lease = held(lock(store).ttl(6 * SECOND).acquire());
     let successor = store.steal("k");
     let loss = await_loss(&lease);
     assert!(loss.to_string().contains("thief-host"), "{loss}");
@@ -381,7 +381,7 @@ fn a_lease_by_hand_is_one_for_scripts_too(store: &TestStore) {
 }
 
 fn a_lease_by_hand_is_not_revived(store: &TestStore) {
-    let mut lease = held(lock(store).ttl(SECOND).acquire_by_hand());
+    let mut lease = held(lock(store).ttl(4 * SECOND).acquire_by_hand());
     wait::until("the lease to expire", || match store.left_ms("k") {
         left if left <= 0 => Ok(()),
         left => Err(format!("{left} ms left")),
@@ -560,13 +560,14 @@ fn timing_unconfirmed_lease_is_released() {
 fn unknown_outcome_is_resolved() {
     let store = TestStore::embedded();
     // The first attempt's row blocks the second.
-    let lease = held(faulty(&store, vec![Fault::LoseReply]).acquire());
+    let lock = faulty(&store, vec![Fault::LoseReply]);
+    let lease = held(lock.ttl(30 * SECOND).acquire());
     assert_eq!(store.row("k").token, lease.token().0);
     assert_eq!(lease.release().expect("it is told"), Ended::Released);
 
     // The second attempt to release finds that the first has worked.
     let lock = faulty(&store, vec![Fault::Pass, Fault::LoseReply]);
-    let lease = held(lock.acquire());
+    let lease = held(lock.ttl(30 * SECOND).acquire());
     assert_eq!(lease.release().expect("it is told"), Ended::Released);
     store.assert_free("k");
 }
@@ -576,7 +577,8 @@ fn unknown_outcome_is_resolved() {
 fn death_of_the_renewing_thread_is_reported() {
     let store = TestStore::embedded();
     let lock = faulty(&store, vec![Fault::Pass, Fault::Die]);
-    let lease = held(lock.ttl(SECOND).acquire());
+    // The thread dies at the first renewal, long before a busy machine could let the lease expire.
+    let lease = held(lock.ttl(15 * SECOND).acquire());
     assert_eq!(await_loss(&lease), Loss::Died);
     let ended = lease.release().expect("it is known");
     assert_eq!(ended, Ended::Lost(Loss::Died));

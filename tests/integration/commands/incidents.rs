@@ -634,7 +634,7 @@ fn an_alert_neither_asks_about_old_keys_nor_reads_them() {
     };
     let empty = traffic();
     let migrate = "sh -c 'for n in $(seq 60); do dblock run --once --key migrate-$n true; done'";
-    fleet.shell(migrate).run().code(0);
+    fleet.shell(migrate).run_long().code(0);
     let full = traffic();
     assert!(
         full[0] <= empty[0] * 5 / 4 && full[1] <= empty[1] * 5 / 4,

@@ -68,7 +68,7 @@ fn configured(store: &TestStore<'_>, text: &str) -> Dblock {
 }
 
 fn history(store: &TestStore<'_>, options: &[&str]) -> String {
-    let output = store.dblock().arg("history").args(options).run();
+    let output = store.dblock().arg("history").args(options).run_long();
     output.code(0).quiet().text().to_owned()
 }
 

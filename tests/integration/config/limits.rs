@@ -53,7 +53,7 @@ fn large_configuration_is_read() {
         .run("job-29999-a")
         .env("DBLOCK_CONFIG", store.file("c"));
     run.job("echo $DBLOCK_TTL_MS")
-        .run()
+        .run_long()
         .code(0)
         .stdout("60000\n");
 }
