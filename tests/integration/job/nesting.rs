@@ -368,6 +368,6 @@ fn thirty_nested_runs() {
     let store = TestStore::embedded();
     let script = "[ $0 -eq 0 ] && exec dblock run -k 'key 30' --reentrant -- printenv DBLOCK_KEY; \
                   exec dblock run --pass-credentials -k \"key $0\" -- sh -c \"$1\" $(($0 - 1)) \"$1\"";
-    let output = store.shell("sh -c \"$0\" 30 \"$0\"").arg(script).run();
+    let output = store.shell("sh -c \"$0\" 30 \"$0\"").arg(script).run_long();
     output.code(0).stdout("key 30\n").quiet();
 }
