@@ -5,7 +5,7 @@ use jiff::{Timestamp, tz::TimeZone};
 use super::{Since, values};
 use crate::durations::{duration, retention};
 use crate::fuzz;
-use crate::schedule::{Due, Every};
+use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::HostTime;
 
 const NOW: i64 = 1_800_000_000_000;
@@ -67,7 +67,9 @@ fn schedules() {
                 let now = HostTime::from_unix_millis(NOW);
                 assert!(calendar.last(now) <= now && now < calendar.next(now));
             }
-            every.map(|every| Due::new(every, NOW).period()).is_ok()
+            every
+                .map(|every| ScheduledStart::new(every, NOW).period())
+                .is_ok()
         },
     );
 }

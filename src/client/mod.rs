@@ -494,7 +494,7 @@ impl Lock {
             } else {
                 self.terms
             },
-            due: None,
+            scheduled_start: None,
             condition: None,
             outers: Vec::new(),
             slot: self.slot_by.as_ref().map(|value| slot_of(value, slots)),

@@ -18,7 +18,7 @@ use crate::lease::turns::Turns;
 use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, TimeLimit, Ttl, slot_of};
 use crate::output::{self, Console, sentences};
 use crate::records::Condition;
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::{Limits, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::{Relay, Sig};
@@ -47,8 +47,9 @@ pub(super) struct Claim {
     has_wait_option: bool,
 }
 
-pub(super) struct ScheduledStart<'a> {
-    pub due: &'a Due,
+/// What a scheduled start needs while it waits for the lock.
+pub(super) struct ScheduledWait<'a> {
+    pub start: &'a ScheduledStart,
     pub turns: Option<Turns>,
     pub on_outage: OnOutage<'a>,
 }
@@ -126,28 +127,32 @@ impl Claim {
     pub(super) fn acquire_with_progress(
         &self,
         claimant: Claimant,
-        start: Option<ScheduledStart<'_>>,
+        scheduled: Option<ScheduledWait<'_>>,
         settings: &Settings,
         events: &mut Events,
         console: Console,
     ) -> io::Result<Obtained> {
         // `turns` is dropped on return, so a start that runs nothing disconnects before its turn ends.
-        let (due, mut turns, on_outage) = match start {
-            Some(start) => (Some(start.due), start.turns, Some(start.on_outage)),
+        let (start, mut turns, on_outage) = match scheduled {
+            Some(scheduled) => (
+                Some(scheduled.start),
+                scheduled.turns,
+                Some(scheduled.on_outage),
+            ),
             None => (None, None, None),
         };
-        if console.is_watched() && due.is_none() {
+        if console.is_watched() && start.is_none() {
             warn_if_shortened(&self.key, settings, console);
         }
-        let wanted = self.wanted(claimant, due, settings);
+        let wanted = self.wanted(claimant, start, settings);
         let mut command = WaitingCommand {
             key: &self.key,
             console,
             remind_at: None,
             was_failing: false,
             has_wait_option: self.has_wait_option,
-            is_scheduled: due.is_some(),
-            is_manual: due.is_some_and(|due| due.trigger.is_manual()),
+            is_scheduled: start.is_some(),
+            is_manual: start.is_some_and(|start| start.trigger.is_manual()),
             is_watched: console.is_watched(),
             probe: BlockerProbe::new(settings),
             on_outage,
@@ -166,7 +171,7 @@ impl Claim {
     pub(super) fn wanted(
         &self,
         claimant: Claimant,
-        due: Option<&Due>,
+        start: Option<&ScheduledStart>,
         settings: &Settings,
     ) -> Wanted {
         let outers = config::outer_leases().unwrap_or_default();
@@ -174,7 +179,7 @@ impl Claim {
             key: self.key.clone(),
             ttl: self.ttl,
             terms: self.terms,
-            due: None,
+            scheduled_start: None,
             condition: self.condition,
             outers: outers.into_iter().map(|outer| outer.owner).collect(),
             slot: self.slot,
@@ -185,8 +190,8 @@ impl Claim {
             outwaits_settling: !self.has_wait_option,
             contact: settings.connect_timeout,
         };
-        match due {
-            Some(due) => wanted.scheduled(due.clone()),
+        match start {
+            Some(start) => wanted.scheduled(start.clone()),
             None => wanted,
         }
     }

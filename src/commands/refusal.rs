@@ -13,7 +13,7 @@ use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, Key, State, Who, foremost};
 use crate::output::{self, Console, ErrorMessage, RunLine, Suggester, on_key};
 use crate::records::{Mark, MarkKind, RunDetails};
-use crate::schedule::{Due, Remarks, SkipReason};
+use crate::schedule::{Remarks, ScheduledStart, SkipReason};
 use crate::store::StoreError;
 use crate::system::clock;
 
@@ -52,7 +52,7 @@ pub(super) enum RefusalKind {
 
 /// A start of a scheduled job that has not got the lock.
 pub(super) struct RefusedStart<'a> {
-    pub due: &'a Due,
+    pub start: &'a ScheduledStart,
     pub remarks: &'a Remarks,
     pub details: &'a RunDetails,
     pub command: &'a [OsString],
@@ -155,14 +155,14 @@ impl Refused {
     pub(super) fn of_scheduled(
         refusal: Refusal,
         claim: &Claim,
-        start: &RefusedStart<'_>,
+        refused_start: &RefusedStart<'_>,
         session: Session,
     ) -> Self {
-        let (key, due, remarks) = (&claim.key, start.due, start.remarks);
+        let (key, start, remarks) = (&claim.key, refused_start.start, refused_start.remarks);
         if let Refusal::Skipped(skip_reason, rows) = &refusal {
             if skip_reason.is_served()
                 && let Some(mismatch) =
-                    dropped(key, due, skip_reason, rows, remarks, clock::host_time())
+                    dropped(key, start, skip_reason, rows, remarks, clock::host_time())
             {
                 return Self {
                     kind: RefusalKind::Dropped,
@@ -172,7 +172,7 @@ impl Refused {
             }
             let mut busy = Self::busy(
                 claim,
-                output::skipped(key, due, skip_reason, rows),
+                output::skipped(key, start, skip_reason, rows),
                 rows.first(),
             );
             let (kind, exit) = match skip_reason {
@@ -182,7 +182,7 @@ impl Refused {
                 SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
                 SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
                 SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
-                    let was_interrupted = due.admission.reports_interruption;
+                    let was_interrupted = start.admission.reports_interruption;
                     if was_interrupted {
                         busy.advice =
                             ". The last run was interrupted, so its work may be half done"
@@ -201,7 +201,7 @@ impl Refused {
             Refusal::Failed(error) => error.into(),
             other => Self::of(other, claim),
         };
-        refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
+        refused.reason = refused.reason.map(|why| output::not_run(key, start, &why));
         if remarks.is_obstacle_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;
             refused.advice = String::new();
@@ -214,7 +214,9 @@ impl Refused {
                 None => format!("; see '{status}'"),
             },
             // The fault may be this host's alone.
-            _ => match rerun_line(key, due, start.details, start.command).filter(|_| is_outage) {
+            _ => match rerun_line(key, start, refused_start.details, refused_start.command)
+                .filter(|_| is_outage)
+            {
                 Some(line) => format!(
                     "; if '{status}' shows that no other host has run it, export any variables that \
                      the job needs, and run this once that is fixed: {line}"
@@ -255,7 +257,12 @@ impl Refused {
 }
 
 /// Returns the command that repeats this run, unless it would be truncated or masked.
-fn rerun_line(key: &Key, due: &Due, details: &RunDetails, command: &[OsString]) -> Option<String> {
+fn rerun_line(
+    key: &Key,
+    start: &ScheduledStart,
+    details: &RunDetails,
+    command: &[OsString],
+) -> Option<String> {
     if !config::is_recorded_exactly(command) {
         return None;
     }
@@ -264,7 +271,7 @@ fn rerun_line(key: &Key, due: &Due, details: &RunDetails, command: &[OsString]) 
         job: &job,
         directory: &config::directory()?,
         details,
-        schedule: Some((due.every.clone(), due.policy.grace)),
+        schedule: Some((start.every.clone(), start.policy.grace)),
         may_start_twice: false,
     };
     Suggester::current().run_line(key, &line)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::lease::{call, events};
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
-use crate::schedule::{Due, ScheduleState};
+use crate::schedule::{ScheduleState, ScheduledStart};
 use crate::store::{Acquired, Connected, End, Released, Renewed, StoreError, Waited};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -24,7 +24,7 @@ pub enum Call {
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
     /// Write the end of a scheduled run to the schedule state, then release the lease.
-    Conclude(Box<Due>, End, Box<Entry>),
+    Conclude(Box<ScheduledStart>, End, Box<Entry>),
     /// Read the key's schedule state.
     Logbook(Key),
     /// Record the end of a lease that is already over.

@@ -126,7 +126,7 @@ pub fn obtain(
         key: wanted.key,
         ttl: wanted.ttl,
         terms: wanted.terms,
-        due: None,
+        scheduled_start: None,
         condition: None,
         outers: Vec::new(),
         slot: wanted.slot,

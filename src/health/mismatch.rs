@@ -7,7 +7,7 @@ use crate::masking::shown_command;
 use crate::output::text::{moment_in_zone, rough};
 use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;
-use crate::schedule::{Due, Mismatch, Remarks, SkipReason, Warning};
+use crate::schedule::{Mismatch, Remarks, ScheduledStart, SkipReason, Warning};
 use crate::system::moment::HostTime;
 
 /// Returns the problem and the next step. `old_host` is a host whose dblock is too old for `--grace`.
@@ -137,7 +137,7 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
 /// Returns the message for a start that did not run the job, if `remarks` has a warning.
 pub(crate) fn dropped(
     key: &Key,
-    due: &Due,
+    start: &ScheduledStart,
     skip_reason: &SkipReason,
     rows: &[Holder],
     remarks: &Remarks,
@@ -160,8 +160,8 @@ pub(crate) fn dropped(
         (_, Some(row)) => format!("{} is running it", row.claimant.host),
         (_, None) => "another host is running it".to_owned(),
     };
-    if due.calendar().is_some() {
-        let due_at = moment_in_zone(due.at, now);
+    if start.calendar().is_some() {
+        let due_at = moment_in_zone(start.due_at, now);
         served = format!("it was due at {due_at}, and {served}");
     }
     Some(format!(

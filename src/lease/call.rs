@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
 use crate::records::{Condition, Mark, MarkCheck};
-use crate::schedule::{self, CheckIn, Due, ScheduleState, Stage};
+use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart, Stage};
 use crate::store::{
     self, Acquired, Connected, End, Released, Renewed, Revive, RunContext, Store, StoreError,
     Waited,
@@ -35,7 +35,7 @@ pub(crate) enum Call {
     Release(Grant, End, Option<Box<Entry>>),
     /// Record the end of a scheduled run in its schedule, then release the lease. The store may keep
     /// the context too, and then ignores [`Call::KeepContext`].
-    FinishScheduled(Box<Due>, End, Box<Entry>, RunContext),
+    FinishScheduled(Box<ScheduledStart>, End, Box<Entry>, RunContext),
     /// Remember the success of `--once`, then release the lease.
     FinishOnce(Box<Entry>),
     /// Record the end of a lease that is already over.
@@ -102,7 +102,7 @@ impl Call {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
             Self::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
-            Self::CheckIn(start) => Reply::CheckedIn(check_in(store, &start)),
+            Self::CheckIn(call) => Reply::CheckedIn(check_in(store, &call)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
             Self::Peek(grant, deadline) => {
@@ -118,8 +118,8 @@ impl Call {
                 let answer = release(store, &grant, end, entry.as_deref());
                 confirm_end(store, answer)
             }
-            Self::FinishScheduled(due, end, entry, context) => {
-                let answer = finish_scheduled(store, &due, end, &entry, &context);
+            Self::FinishScheduled(start, end, entry, context) => {
+                let answer = finish_scheduled(store, &start, end, &entry, &context);
                 confirm_end(store, answer)
             }
             Self::FinishOnce(entry) => {
@@ -144,10 +144,10 @@ impl Call {
 
 /// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could
 /// start the job again after a failover.
-fn check_in(store: &mut dyn Store, start: &CheckIn) -> Result<Box<ScheduleState>> {
-    let state = store.check_in(start)?;
+fn check_in(store: &mut dyn Store, call: &CheckIn) -> Result<Box<ScheduleState>> {
+    let state = store.check_in(call)?;
 
-    let has_lease = matches!(start.stage, Stage::Granted(_));
+    let has_lease = matches!(call.stage, Stage::Granted(_));
     let answer = state.answer.as_ref();
     let is_skipped = answer.is_some_and(|answer| answer.skip_reason.is_some());
     if has_lease && !is_skipped {
@@ -187,21 +187,21 @@ fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mar
 
 fn finish_scheduled(
     store: &mut dyn Store,
-    due: &Due,
+    start: &ScheduledStart,
     end: End,
     entry: &Entry,
     context: &RunContext,
 ) -> Result<Released> {
-    let note = |rows: &mut Rows, now| schedule::note_run(rows, entry, due, now);
+    let note = |rows: &mut Rows, now| schedule::note_run(rows, entry, start, now);
     if store.release_with_records(entry, end, Some(context), &note)? {
         return Ok(Released::Released);
     }
-    let mut noted = store.note_run(entry, due);
+    let mut noted = store.note_run(entry, start);
     if let Err(StoreError::Denied(_)) = noted {
         // If the login was refused, the release might log in successfully a moment later, and the
         // run would go unrecorded.
         store.holders(Some(&entry.grant.key))?;
-        noted = store.note_run(entry, due);
+        noted = store.note_run(entry, start);
     }
     match noted {
         // The next holder must find the run's record, unless the record can never be written.

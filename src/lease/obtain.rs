@@ -16,7 +16,7 @@ use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming, waker};
 use crate::lease::turns::Turns;
 use crate::lock::Grant;
-use crate::schedule::{Due, Remarks};
+use crate::schedule::{Remarks, ScheduledStart};
 use crate::store::{End, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
@@ -134,7 +134,7 @@ pub(crate) fn obtain_from_store(
 pub(crate) struct Obtained {
     pub answer: Result<Granted, Refusal>,
     /// The start of a scheduled job, with what the store has added to it.
-    pub due: Option<Due>,
+    pub scheduled_start: Option<ScheduledStart>,
     pub remarks: Remarks,
 }
 
@@ -150,13 +150,13 @@ pub(crate) fn obtain_in_turns(
     let started = turns
         .as_ref()
         .map_or_else(clock::now, |turns| turns.started);
-    if let Some(due) = &wanted.due
+    if let Some(start) = &wanted.scheduled_start
         && let Some(turns) = &mut turns
-        && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
+        && let Some(sig) = turns.take(start, events, |incoming| observer.ends(incoming))?
     {
         return Ok(Obtained {
             answer: Err(Refusal::Interrupted(sig)),
-            due: wanted.due,
+            scheduled_start: wanted.scheduled_start,
             remarks: Remarks::default(),
         });
     }
@@ -218,8 +218,8 @@ pub(crate) fn obtain_in_turns(
         };
         let mut batch = Vec::from_iter(incoming.into_iter().filter_map(event));
         if let Some(turns) = &mut turns
-            && let Some(due) = machine.needs_turn_before(&batch, clock::now())
-            && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
+            && let Some(start) = machine.needs_turn_before(&batch, clock::now())
+            && let Some(sig) = turns.take(start, events, |incoming| observer.ends(incoming))?
         {
             batch = vec![AcquireEvent::Signal(sig)];
         }
@@ -227,7 +227,7 @@ pub(crate) fn obtain_in_turns(
     };
     Ok(Obtained {
         answer,
-        due: machine.due().cloned(),
+        scheduled_start: machine.scheduled_start().cloned(),
         remarks: machine.remarks().clone(),
     })
 }

@@ -12,7 +12,7 @@ use std::{io, thread};
 
 use super::call::Call;
 use super::events::{Events, Incoming};
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::{Endpoint, PasswordCommand};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
@@ -66,7 +66,7 @@ impl Turns {
     /// flight. Returns a signal if `ends` finds one among the events.
     pub(super) fn take(
         &mut self,
-        due: &Due,
+        start: &ScheduledStart,
         events: &mut Events,
         mut ends: impl FnMut(&Incoming) -> Option<Sig>,
     ) -> io::Result<Option<Sig>> {
@@ -82,7 +82,9 @@ impl Turns {
         }
         // The wait for a turn and the other hosts' head start must together leave time for the
         // calls.
-        let slack = due.slack().saturating_sub(due.head_start_of_others() / 2);
+        let slack = start
+            .slack()
+            .saturating_sub(start.head_start_of_others() / 2);
         let give_up = clock::now() + WAIT_MAX.min(slack);
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {
             let until = give_up.min(clock::now() + LOOK_AGAIN);

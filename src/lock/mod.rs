@@ -42,7 +42,9 @@ pub use crate::schedule::ScheduleState as Logbook;
 #[deprecated = "use `SkipReason`"]
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub use crate::schedule::SkipReason as Excuse;
-pub use crate::schedule::{Calendar, Due, Every, Schedule, ScheduleState, SkipReason};
+pub use crate::schedule::{
+    Calendar, Every, Schedule, ScheduleState, ScheduledStart as Due, SkipReason,
+};
 
 /// The schedule of a key: the interval of its job, and the last success.
 pub mod schedule {

@@ -4,24 +4,24 @@ use std::time::Duration;
 
 use super::console::Console;
 use super::text::{exactly, rough};
-use crate::job::supervisor::{Naming, Note};
+use crate::job::supervisor::{Note, Survivors};
 use crate::lock::Key;
 use crate::system::signals;
 
 impl Console {
     /// Reports the remaining processes of a job.
-    pub(crate) fn survivors(self, key: &Key, why: Naming, pids: &[i32]) {
+    pub(crate) fn survivors(self, key: &Key, why: Survivors, pids: &[i32]) {
         if pids.is_empty() {
             return;
         }
         let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
         let pids = pids.join(", ");
         match why {
-            Naming::Leftovers => self.warn(&format_args!(
+            Survivors::Leftovers => self.warn(&format_args!(
                 "the job has ended, but some of its processes are still running and hold \
                  \"{key}\": pid {pids}; to leave a server running, use --leftovers leave"
             )),
-            Naming::Unkillable => self.warn(&format_args!(
+            Survivors::Unkillable => self.warn(&format_args!(
                 "warning: processes of the job under \"{key}\" cannot be killed: pid {pids}"
             )),
         }

@@ -11,7 +11,7 @@ use crate::masking::{shown_command, without_passwords};
 use crate::records::journal::Missed;
 use crate::records::repeats::Restart;
 use crate::records::{Mark, MarkKind};
-use crate::schedule::{Due, Every, MISSED_MAX, ScheduleState, SkipReason};
+use crate::schedule::{Every, MISSED_MAX, ScheduleState, ScheduledStart, SkipReason};
 use crate::store::{Place, StoreError};
 use crate::system::clock;
 use crate::system::moment::HostTime;
@@ -48,7 +48,7 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
 /// Explains why this host does not run a scheduled job.
 pub(crate) fn skipped(
     key: &Key,
-    due: &Due,
+    start: &ScheduledStart,
     skip_reason: &SkipReason,
     holders: &[Holder],
 ) -> String {
@@ -56,8 +56,8 @@ pub(crate) fn skipped(
         SkipReason::Done { host, ago, next_in } => {
             let now = clock::host_time();
             let ended = moment_in_zone(now - *ago, now);
-            let next = match due.every {
-                Every::Calendar(_) => moment_in_zone(due.next, now),
+            let next = match start.every {
+                Every::Calendar(_) => moment_in_zone(start.next, now),
                 Every::Interval(length) => format!(
                     "{} (a start after {} runs it)",
                     after(*next_in),
@@ -70,22 +70,22 @@ pub(crate) fn skipped(
             )
         }
         SkipReason::Running => held_by(key, holders),
-        SkipReason::Overrun => not_run(key, due, &held_by(key, holders)),
+        SkipReason::Overrun => not_run(key, start, &held_by(key, holders)),
         SkipReason::OutOfTries(count) => {
             let why =
                 format!("it has used up its tries ({count}); leave out --tries to run it now");
-            not_run(key, due, &why)
+            not_run(key, start, &why)
         }
         SkipReason::AlreadyStarted { host } => {
             let why = format!(
                 "it was already started on {host}, and has --at-most-once; see '{}'",
                 on_key("status", key)
             );
-            not_run(key, due, &why)
+            not_run(key, start, &why)
         }
         SkipReason::TooLate => {
             let why = "it is later than --wait allows; add --trigger manual to run it now";
-            not_run(key, due, why)
+            not_run(key, start, why)
         }
         SkipReason::Resolved { by } => {
             format!("\"{key}\" was resolved by {by}; leave out --every to run it now")
@@ -94,14 +94,14 @@ pub(crate) fn skipped(
 }
 
 /// Reports that this host has given up on a due time.
-pub(crate) fn not_run(key: &Key, due: &Due, why: &str) -> String {
-    let at = moment_in_zone(due.at, clock::host_time());
+pub(crate) fn not_run(key: &Key, start: &ScheduledStart, why: &str) -> String {
+    let at = moment_in_zone(start.due_at, clock::host_time());
     format!("\"{key}\" was due at {at} and did not run here: {why}")
 }
 
 /// Reports that a scheduled job is still waiting for the store.
-pub(crate) fn not_run_yet(key: &Key, due: &Due, error: &StoreError) -> String {
-    let at = moment_in_zone(due.at, clock::host_time());
+pub(crate) fn not_run_yet(key: &Key, start: &ScheduledStart, error: &StoreError) -> String {
+    let at = moment_in_zone(start.due_at, clock::host_time());
     format!("\"{key}\" was due at {at} and is still waiting for the store: {error}")
 }
 

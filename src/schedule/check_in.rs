@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::advice::Observer;
 use super::decision::decide::{CheckIn, Decision, Stage, decide};
-use super::decision::due::Due;
+use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::decision::progress::is_held_back;
@@ -22,13 +22,13 @@ impl CheckIn {
         let stored_row = ScheduleRow::read(rows);
         let is_unknown_job = stored_row.is_none();
         let mut row =
-            stored_row.unwrap_or_else(|| last_success::first_row(&self.key, &self.due, now));
+            stored_row.unwrap_or_else(|| last_success::first_row(&self.key, &self.start, now));
         let mut state = ScheduleState::from_records(&row, rows, now);
         let stored = state.job.records.clone();
 
         let holders = rules::holders(rows, now);
         let decision = decide(&state.job, self, &holders);
-        let is_first_call = self.stage == Stage::Arriving && !self.due.admission.has_arrived;
+        let is_first_call = self.stage == Stage::Arriving && !self.start.admission.has_arrived;
         let is_arriving_or_running = is_first_call || decision.begins_run(self.stage).is_some();
         let answer = state.record(self.stage, decision, holders);
 
@@ -42,12 +42,12 @@ impl CheckIn {
         // runs the job.
         if is_unknown_job && !has_had_its_run && is_arriving_or_running {
             row.clone().write(rows);
-            state.job.records.follow_line_of(&answer.due);
+            state.job.records.follow_line_of(&answer.start);
             if is_turned_away_between_due_times(&answer) {
                 state.job.records.expect_after(now.store_time());
             }
-        } else if is_done && state.job.has_to_adopt_named_zone(&answer.due) {
-            row.set_times(answer.due.period(), answer.due.cron_expression());
+        } else if is_done && state.job.has_to_adopt_named_zone(&answer.start) {
+            row.set_times(answer.start.period(), answer.start.cron_expression());
             row.clone().write(rows);
         }
         if let Some(records) = state.records_after_abandoned_run(self.stage, &answer) {
@@ -64,56 +64,56 @@ impl CheckIn {
 /// Returns whether a job's first start was turned away between due times. That is not a missed run,
 /// because the job did not exist at its due time.
 fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
-    let due = &answer.due;
-    let is_trial = due.trigger.is_manual() && !due.is_interval();
-    let is_late = !due.is_near_due_time() && !due.is_on_time();
-    (due.is_too_late(Duration::ZERO) && (is_trial || is_late))
+    let start = &answer.start;
+    let is_trial = start.trigger.is_manual() && !start.is_interval();
+    let is_late = !start.is_near_due_time() && !start.is_on_time();
+    (start.is_too_late(Duration::ZERO) && (is_trial || is_late))
         || (is_trial && is_late && is_held_back(&answer.holders))
 }
 
 impl ScheduleState {
     /// Notes a start in this copy of the records, which the caller stores.
     fn record(&mut self, stage: Stage, decision: Decision, holders: Vec<Holder>) -> CheckedIn {
-        let due = &decision.due;
+        let start = &decision.start;
         self.job
             .records
             .set_wrong_clock(decision.wrong_clock.clone());
         if stage == Stage::Arriving {
-            let record = self.job.records.record_or_add(due);
+            let record = self.job.records.record_or_add(start);
             if decision.takes_queue_place {
                 record.take_queue_place();
             }
-            self.job.note_zone(due);
+            self.job.note_zone(start);
         }
 
         // Before a run begins, because the advice compares the start with the last run.
         let mut observer = Observer::new(&mut self.job, &mut self.evidence);
         let mut remarks = observer.observe(stage, &decision, &holders);
-        let mut due = decision.due.clone();
+        let mut start = decision.start.clone();
         self.exclude_interrupted_run_from_maintenance(&holders);
         if let Some(token) = decision.begins_run(stage) {
-            self.job.begin_run(&mut due, token);
+            self.job.begin_run(&mut start, token);
         }
 
         self.follow_block(&holders);
-        self.extend_maintenance_to(&due, &holders);
+        self.extend_maintenance_to(&start, &holders);
         self.follow_hang(&holders);
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
         let is_blocked = holders.iter().any(|row| row.state == State::Blocked);
         remarks.is_obstacle_reported = gives_up
-            && !due.trigger.is_manual()
+            && !start.trigger.is_manual()
             && if is_blocked {
-                self.has_reported_block(&due, &holders)
+                self.has_reported_block(&start, &holders)
             } else {
-                self.has_reported_hang(&due, &holders)
+                self.has_reported_hang(&start, &holders)
             };
         let skip_reason = decision.skip_reason.as_ref();
-        due.admission.reports_interruption = skip_reason.is_some_and(SkipReason::is_out_of_tries)
-            && !due.trigger.is_manual()
-            && self.reports_abandoned_run(&due, &holders);
+        start.admission.reports_interruption = skip_reason.is_some_and(SkipReason::is_out_of_tries)
+            && !start.trigger.is_manual()
+            && self.reports_abandoned_run(&start, &holders);
         remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
-            due,
+            start,
             holders,
             skip_reason: decision.skip_reason,
             polls: decision.polls,
@@ -129,10 +129,10 @@ impl ScheduleState {
         if !matches!(stage, Stage::Granted(_)) || !is_forbidden {
             return None;
         }
-        let run = self.job.interrupted_run_for(&answer.due, &[])?;
+        let run = self.job.interrupted_run_for(&answer.start, &[])?;
         (run.token > self.job.records.last_ended()).then(|| {
             let mut job = self.job.clone();
-            job.open_due_time(&answer.due);
+            job.open_due_time(&answer.start);
             job.records.finish_dead_run(&run, job.now);
             job.records
         })
@@ -142,46 +142,46 @@ impl ScheduleState {
 impl ScheduledJob {
     /// Records that a start begins its run. If it restarts an interrupted run, stores that run's
     /// host in `due`.
-    pub(super) fn begin_run(&mut self, due: &mut Due, token: Token) {
-        let (is_manual, limits_starts) = (due.trigger.is_manual(), due.policy.limits_starts());
-        if let Some(run) = self.interrupted_run_for(due, &[]) {
+    pub(super) fn begin_run(&mut self, start: &mut ScheduledStart, token: Token) {
+        let (is_manual, limits_starts) = (start.trigger.is_manual(), start.policy.limits_starts());
+        if let Some(run) = self.interrupted_run_for(start, &[]) {
             self.records
-                .add_restart(&run, due.host(), is_manual, limits_starts);
-            due.admission.restart_of = Some(run.job.host);
+                .add_restart(&run, start.host(), is_manual, limits_starts);
+            start.admission.restart_of = Some(run.job.host);
         }
         if !is_manual {
             self.records.set_limits_starts(limits_starts);
-            self.records.set_latest_start(due.policy.latest_start);
+            self.records.set_latest_start(start.policy.latest_start);
             self.records
-                .set_preferred_host(due.policy.preferred_host.clone());
+                .set_preferred_host(start.policy.preferred_host.clone());
         }
-        if due.policy.at_most_once {
+        if start.policy.at_most_once {
             let run = BegunRun {
-                stamp: due.stamp(),
-                start: due.identity.id,
-                host: due.host().to_owned(),
+                stamp: start.stamp(),
+                start: start.identity.id,
+                host: start.host().to_owned(),
             };
-            let next_due = |after| Due::starting_at(due.every.clone(), after).next;
+            let next_due = |after| ScheduledStart::starting_at(start.every.clone(), after).next;
             self.records
                 .add_only_run(run, self.now.taken_as_host_time(), next_due);
         }
-        if self.records.has_begun(due, token) {
+        if self.records.has_begun(start, token) {
             return;
         }
         // This start has the lock, so a run without a result was interrupted.
-        let interruptions = self.runs_without_result(due);
-        let record = self.records.record_or_add(due);
+        let interruptions = self.runs_without_result(start);
+        let record = self.records.record_or_add(start);
         record.set_earlier_interruptions(interruptions);
         let run = Run {
             due: record.stamp.at,
-            started: due.started,
+            started: start.started,
             token,
-            job: due.identity.job.clone(),
+            job: start.identity.job.clone(),
             is_manual,
             had_job: true,
             end: RecordedRunState::Unrecorded,
         };
-        self.records.begin_run(run, due.admission.skew > 0);
+        self.records.begin_run(run, start.admission.skew > 0);
     }
 }
 
@@ -221,13 +221,13 @@ mod tests {
     /// Starts an hourly job with `--at-most-once` at `hour`, on a host whose clock shows `due_hour`.
     /// Returns whether it runs.
     fn runs_at_most_once(key: &mut TestKey, host: &str, due_hour: u32, hour: u32) -> bool {
-        let mut due = crate::schedule::fixtures::start(host, "report", due_hour * 60);
-        (due.policy.at_most_once, due.identity.id) = (true, hour.into());
-        let answer = key.check_in(&due, Stage::Arriving, hour * 60);
+        let mut start = crate::schedule::fixtures::start(host, "report", due_hour * 60);
+        (start.policy.at_most_once, start.identity.id) = (true, hour.into());
+        let answer = key.check_in(&start, Stage::Arriving, hour * 60);
         if answer.skip_reason.is_none() {
-            key.check_in(&answer.due, Stage::Granted(Token(hour.into())), hour * 60);
+            key.check_in(&answer.start, Stage::Granted(Token(hour.into())), hour * 60);
             let lease = crate::schedule::fixtures::lease(hour.into(), 0);
-            key.check_out(&lease, 0, &answer.due, hour * 60);
+            key.check_out(&lease, 0, &answer.start, hour * 60);
         }
         answer.skip_reason.is_none()
     }
@@ -282,9 +282,9 @@ mod tests {
     #[test]
     fn a_start_that_at_most_once_refuses_does_not_bring_a_retired_job_back() {
         let once = |minute| {
-            let mut due = hourly(minute);
-            due.policy.at_most_once = true;
-            due
+            let mut start = hourly(minute);
+            start.policy.at_most_once = true;
+            start
         };
         let mut key = TestKey::default();
         key.run(&once(60), 0);
@@ -342,11 +342,11 @@ mod tests {
     #[test]
     fn a_start_learns_the_due_time_of_the_last_success() {
         let mut key = TestKey::default();
-        assert_eq!(key.arrive(&hourly(60)).due.admission.last_due, None);
+        assert_eq!(key.arrive(&hourly(60)).start.admission.last_due, None);
         key.run(&hourly(60), 0);
         key.run(&hourly(120), 3);
         assert_eq!(
-            key.arrive(&hourly(180)).due.admission.last_due,
+            key.arrive(&hourly(180)).start.admission.last_due,
             Some(at(60))
         );
     }
@@ -354,16 +354,16 @@ mod tests {
     #[test]
     fn one_start_reports_an_interrupted_run_that_gets_no_other() {
         let once = |host, id| {
-            let mut due = crate::schedule::fixtures::start(host, "report", 60);
-            (due.policy.at_most_once, due.identity.id) = (true, id);
-            due
+            let mut start = crate::schedule::fixtures::start(host, "report", 60);
+            (start.policy.at_most_once, start.identity.id) = (true, id);
+            start
         };
         for stage in [Stage::Arriving, Stage::Polling, Stage::Granted(Token(2))] {
             let mut key = TestKey::default();
             key.check_in(&once("web-1", 1), Stage::Granted(Token(1)), 60);
             let reports = [("web-2", 2), ("web-2", 2), ("web-3", 3)].map(|(host, id)| {
                 let answer = key.check_in(&once(host, id), stage, 60);
-                answer.due.admission.reports_interruption
+                answer.start.admission.reports_interruption
             });
             assert_eq!(reports, [true, true, false], "{stage:?}");
         }
@@ -371,7 +371,7 @@ mod tests {
         key.run(&once("web-1", 1), 3);
         assert!(
             !key.arrive(&once("web-2", 2))
-                .due
+                .start
                 .admission
                 .reports_interruption
         );
@@ -390,10 +390,10 @@ mod tests {
     #[test]
     fn a_manual_run_that_is_stopped_is_interrupted_too() {
         let mut key = TestKey::default();
-        let mut due = hourly(60);
-        (due.trigger, due.end_cause) =
+        let mut start = hourly(60);
+        (start.trigger, start.end_cause) =
             (Trigger::Terminal, crate::records::JobEndCause::Interrupted);
-        key.run(&due, 143);
+        key.run(&start, 143);
         assert!(key.state(61).job.has_recorded_interruption());
     }
 }

@@ -1,6 +1,6 @@
 //! What the end of a run records.
 
-use super::decision::due::Due;
+use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::state::ScheduleState;
@@ -10,20 +10,20 @@ use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate report, or one that arrives after a later run's,
 /// does not overwrite newer records.
-pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
+pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, now: Now) {
     let stored = ScheduleRow::read(rows);
-    let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, due, now));
+    let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, start, now));
     let mut state = ScheduleState::from_records(&stored, rows, now);
-    if state.job.is_stale(entry, due) {
+    if state.job.is_stale(entry, start) {
         return;
     }
     let mut row = ScheduleRow::after_run(rows, entry, now);
-    let (coverage, gap) = state.coverage_after(entry, due, stored.token());
-    state.job.finish_run(entry, due);
+    let (coverage, gap) = state.coverage_after(entry, start, stored.token());
+    state.job.finish_run(entry, start);
     if !state.job.was_edited_during(entry) {
-        row.set_times(due.period(), due.cron_expression());
+        row.set_times(start.period(), start.cron_expression());
         Resolution::forget_interval(&row, rows, now);
-        state.job.records.follow_line_of(due);
+        state.job.records.follow_line_of(start);
     }
     if let Some(gap) = gap {
         state.job.records.add_gap(gap);
@@ -40,14 +40,14 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     if is_unscheduled_success && let Some(mut before) = ScheduleState::of(rows, now) {
         before.exclude_interrupted_run_from_maintenance(&rules::holders(rows, now));
         let began = before.job.now - entry.held;
-        let due = Due::starting_at(before.job.every(), began.taken_as_host_time());
+        let start = ScheduledStart::starting_at(before.job.every(), began.taken_as_host_time());
         JobRecords::update(rows, now, |records| {
-            if let Some(gap) = before.missed_before(&due) {
+            if let Some(gap) = before.missed_before(&start) {
                 records.add_gap(gap);
             }
             // `note_end` settles only a due time with a run that has ended, and this run may have died.
-            if records.run_for(&due).is_some() {
-                records.record_or_add(&due).settle();
+            if records.run_for(&start).is_some() {
+                records.record_or_add(&start).settle();
             }
         });
         // A long job may share its lock with a short one that is scheduled.
@@ -77,46 +77,47 @@ pub(crate) fn release(
 
 impl ScheduledJob {
     /// Returns whether the end of this run or of a later one is recorded, so that the entry adds nothing.
-    fn is_stale(&self, entry: &Entry, due: &Due) -> bool {
-        let Some(tried) = self.tried(due) else {
+    fn is_stale(&self, entry: &Entry, start: &ScheduledStart) -> bool {
+        let Some(tried) = self.tried(start) else {
             return false;
         };
         // A success counts however late it is reported, if its due time is still open.
-        let settles_due_time = entry.succeeded() && !tried.is_settled && tried.stamp == due.stamp();
+        let settles_due_time =
+            entry.succeeded() && !tried.is_settled && tried.stamp == start.stamp();
         entry.grant.token <= self.records.last_ended() && !settles_due_time
     }
 
     /// Makes the start's due time the last tried one, so that the next result is recorded against
     /// it.
-    pub(super) fn open_due_time(&mut self, due: &Due) {
+    pub(super) fn open_due_time(&mut self, start: &ScheduledStart) {
         // Each run after a success begins a new interval.
         if self
-            .tried(due)
-            .is_none_or(|tried| tried.is_settled && due.is_interval())
+            .tried(start)
+            .is_none_or(|tried| tried.is_settled && start.is_interval())
         {
-            self.records.try_due(due.stamp());
+            self.records.try_due(start.stamp());
         }
     }
 
-    fn finish_run(&mut self, entry: &Entry, due: &Due) {
+    fn finish_run(&mut self, entry: &Entry, start: &ScheduledStart) {
         // An interruption is stored in the record of the run's beginning. Recreate that record if
         // `retire` has removed it.
-        if due.end_cause == JobEndCause::Interrupted && self.records.last_run().is_none() {
-            self.begin_run(&mut due.clone(), entry.grant.token);
+        if start.end_cause == JobEndCause::Interrupted && self.records.last_run().is_none() {
+            self.begin_run(&mut start.clone(), entry.grant.token);
         }
-        self.open_due_time(due);
-        let (records, is_manual) = (&mut self.records, due.trigger.is_manual());
+        self.open_due_time(start);
+        let (records, is_manual) = (&mut self.records, start.trigger.is_manual());
         records.finish_run(
             entry,
-            due.at,
-            due.identity.id,
+            start.due_at,
+            start.identity.id,
             is_manual,
-            due.end_cause,
+            start.end_cause,
             self.now,
         );
         if entry.succeeded() {
-            records.record_or_add(due).settle();
-        } else if uses_up_a_try(entry, due) {
+            records.record_or_add(start).settle();
+        } else if uses_up_a_try(entry, start) {
             records.use_up_try();
         }
     }
@@ -130,17 +131,17 @@ impl ScheduledJob {
 
 /// Returns whether a failed run counts against the tries of its due time. Only the job's own result
 /// does, which includes running out of time. A person may try as often as they like.
-fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
+fn uses_up_a_try(entry: &Entry, start: &ScheduledStart) -> bool {
     let is_fault_of_job = matches!(
         entry.ending,
         Ending::Exited | Ending::Signaled | Ending::Timeout
     );
     is_fault_of_job
         && matches!(
-            due.end_cause,
+            start.end_cause,
             JobEndCause::Finished | JobEndCause::Cancelled
         )
-        && !due.trigger.is_manual()
+        && !start.trigger.is_manual()
 }
 
 #[cfg(test)]
@@ -211,9 +212,9 @@ mod tests {
 
     #[test]
     fn a_run_by_hand_that_fails_uses_up_no_try() {
-        let (mut key, mut due) = (TestKey::default(), hourly(60));
-        due.trigger = Trigger::Terminal;
-        key.run(&due, 3);
+        let (mut key, mut start) = (TestKey::default(), hourly(60));
+        start.trigger = Trigger::Terminal;
+        key.run(&start, 3);
         assert_eq!(failures(&key), 0);
     }
 
@@ -233,9 +234,9 @@ mod tests {
     #[test]
     fn a_run_that_is_ended_from_the_keyboard_is_interrupted_and_uses_up_a_try() {
         let mut key = TestKey::default();
-        let mut due = hourly(60);
-        due.end_cause = JobEndCause::Cancelled;
-        key.run(&due, 130);
+        let mut start = hourly(60);
+        start.end_cause = JobEndCause::Cancelled;
+        key.run(&start, 130);
         assert!(key.state(61).job.has_recorded_interruption());
         assert_eq!(failures(&key), 1);
         key.run(&hourly(60), 3);
@@ -244,15 +245,15 @@ mod tests {
 
     #[test]
     fn a_run_that_is_stopped_after_its_job_was_retired_is_interrupted_too() {
-        let (mut key, mut due) = (TestKey::default(), hourly(60));
+        let (mut key, mut start) = (TestKey::default(), hourly(60));
         key.check_in(
-            &due,
+            &start,
             crate::schedule::Stage::Granted(lease(1, 0).grant.token),
             60,
         );
         crate::records::retire(&mut key.rows);
-        due.end_cause = JobEndCause::Interrupted;
-        key.check_out(&lease(1, 1), 76, &due, 61);
+        start.end_cause = JobEndCause::Interrupted;
+        key.check_out(&lease(1, 1), 76, &start, 61);
         assert!(key.state(62).job.has_recorded_interruption());
     }
 }

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::decision::calendar::Calendar;
-use super::decision::due::{DAY, Due, Every, MINUTE};
+use super::decision::due::{DAY, Every, MINUTE, ScheduledStart};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, Token};
@@ -25,12 +25,12 @@ impl ScheduleState {
     pub(super) fn coverage_after(
         &self,
         entry: &Entry,
-        due: &Due,
+        start: &ScheduledStart,
         last_success: Token,
     ) -> (Coverage, Option<Missed>) {
         let mut coverage = self.coverage.clone();
         // With a wrong clock, the due time cannot be compared with any other.
-        if due.admission.skew != 0 {
+        if start.admission.skew != 0 {
             return (coverage, None);
         }
         let mut lines = coverage.replaced_lines().to_vec();
@@ -41,18 +41,18 @@ impl ScheduleState {
                 line.follow_until(self.job.since().taken_as_host_time(), |_| true);
             }
         }
-        lines.extend(self.line_replaced_by(due));
+        lines.extend(self.line_replaced_by(start));
 
         let mut gap = None;
         let mut token = last_success;
         if entry.succeeded() {
-            gap = self.follow_lines(&mut lines, &self.without_lead_of_clock(due, entry));
-            coverage.set_overrun(self.overrun_after(entry, due));
+            gap = self.follow_lines(&mut lines, &self.without_lead_of_clock(start, entry));
+            coverage.set_overrun(self.overrun_after(entry, start));
             coverage.set_long_run(self.long_run_after(entry));
             token = entry.grant.token;
         } else if let Some(block) = coverage.maintenance()
             // The block may only have delayed this run, so it must not excuse the failure.
-            && block.until > self.job.now.min(due.at.taken_as_store_time())
+            && block.until > self.job.now.min(start.due_at.taken_as_store_time())
         {
             coverage.set_maintenance(Some(block.after_failure(self.job.now)));
         }
@@ -64,26 +64,26 @@ impl ScheduleState {
     /// Moves the start of an interval job back to the latest time that the store's clock allows. The
     /// host's clock is unchecked for intervals, and a fast clock would invent a gap. The store gives only
     /// an upper bound, because the report of the run's end may have been delayed.
-    fn without_lead_of_clock(&self, due: &Due, entry: &Entry) -> Due {
+    fn without_lead_of_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
         let latest = self.job.now - entry.held - entry.waited.unwrap_or_default();
         let latest = latest.taken_as_host_time();
-        if due.is_interval() && due.started > latest {
-            return due.moved(due.every.clone(), latest);
+        if start.is_interval() && start.started > latest {
+            return start.moved(start.every.clone(), latest);
         }
-        due.clone()
+        start.clone()
     }
 
     /// Returns the job's stored line, if this run has a different line and the stored one is not tracked
     /// yet.
-    fn line_replaced_by(&self, due: &Due) -> Option<ReplacedLine> {
+    fn line_replaced_by(&self, start: &ScheduledStart) -> Option<ReplacedLine> {
         let calendar = self.job.calendar.as_ref()?;
-        let stays = due.calendar().map(Calendar::fields) == Some(calendar.fields());
+        let stays = start.calendar().map(Calendar::fields) == Some(calendar.fields());
         let known = self.coverage.replaced_lines();
         if stays || known.iter().any(|line| line.has_fields_of(calendar)) {
             return None;
         }
         let is_back_in_time = |line: &ReplacedLine| {
-            line.is_line_of(due) && due.previous.taken_as_store_time() <= line.since
+            line.is_line_of(start) && start.previous.taken_as_store_time() <= line.since
         };
         let next = self.job.due_at_current_times().taken_as_host_time();
         let mut line =
@@ -92,7 +92,7 @@ impl ScheduleState {
         // A line that was only declared may count from a due time that the last success has covered.
         let mut started = self.job.records.due_times().iter();
         if !started.any(|record| record.stamp.at == next)
-            && let Some(success) = self.job.last_success_before(due)
+            && let Some(success) = self.job.last_success_before(start)
         {
             line.follow_until(success, |_| true);
         }
@@ -100,37 +100,42 @@ impl ScheduleState {
     }
 
     /// Applies a success to the replaced lines, and returns the gap that it ends.
-    fn follow_lines(&self, lines: &mut Vec<ReplacedLine>, due: &Due) -> Option<Missed> {
-        let is_own = |line: &ReplacedLine| line.is_line_of(due);
+    fn follow_lines(
+        &self,
+        lines: &mut Vec<ReplacedLine>,
+        start: &ScheduledStart,
+    ) -> Option<Missed> {
+        let is_own = |line: &ReplacedLine| line.is_line_of(start);
         let own_line = lines.iter().position(is_own).map(|at| lines.remove(at));
         let gap = match own_line {
-            Some(line) => self.missed_by(&line, due),
-            None => self.missed_before(due),
+            Some(line) => self.missed_by(&line, start),
+            None => self.missed_before(start),
         };
         // Lines that share runs also share gaps. Excuse due times in `gap`, to report them only
         // once.
-        let is_in_gap = |other: &Due| {
+        let is_in_gap = |other: &ScheduledStart| {
             gap.is_some_and(|gap| {
                 gap.last.taken_as_host_time() > other.earliest()
-                    && gap.first.taken_as_host_time() < other.at + other.at.since(other.earliest())
+                    && gap.first.taken_as_host_time()
+                        < other.due_at + other.due_at.since(other.earliest())
             })
         };
         for line in lines {
-            line.follow_until(due.at, is_in_gap);
+            line.follow_until(start.due_at, is_in_gap);
         }
         gap
     }
 
     /// Returns the due times that a replaced line has missed until its own success for `due`.
-    fn missed_by(&self, line: &ReplacedLine, due: &Due) -> Option<Missed> {
+    fn missed_by(&self, line: &ReplacedLine, start: &ScheduledStart) -> Option<Missed> {
         // This host may be in a different time zone from the host that last ran the line.
-        let next = Due::starting_at(due.every.clone(), line.next);
-        let first = if line.next < next.at + next.spacing() / 2 {
-            next.at
+        let next = ScheduledStart::starting_at(start.every.clone(), line.next);
+        let first = if line.next < next.due_at + next.spacing() / 2 {
+            next.due_at
         } else {
             next.next
         };
-        let lately = Missed::between(first.taken_as_store_time(), due);
+        let lately = Missed::between(first.taken_as_store_time(), start);
         let gap = line.missed.into_iter().chain(lately).reduce(Missed::and)?;
         // A repeated call brings the same gap again.
         let is_known = self.missed().is_some_and(|known| known.last == gap.last);
@@ -149,21 +154,22 @@ impl ReplacedLine {
             .is_some_and(|own| own.fields() == other.fields())
     }
 
-    fn is_line_of(&self, due: &Due) -> bool {
-        due.calendar()
+    fn is_line_of(&self, start: &ScheduledStart) -> bool {
+        start
+            .calendar()
             .is_some_and(|other| self.has_fields_of(other))
     }
 
     /// Returns how close to a due time another line's success must be to cover it. A job that was
     /// moved by a few hours and back has missed nothing, but Monday's run does not cover Sunday's.
     /// For lines that alternate, the limit is the one by which starts share a run
-    /// (`Due::earliest`).
-    fn reach(&self, due: &Due) -> Duration {
-        let of_starts = due.at.since(due.earliest());
+    /// (`ScheduledStart::earliest`).
+    fn reach(&self, start: &ScheduledStart) -> Duration {
+        let of_starts = start.due_at.since(start.earliest());
         if self.alternates {
             of_starts
         } else {
-            of_starts.max(due.spacing().min(DAY) / 2 + MINUTE)
+            of_starts.max(start.spacing().min(DAY) / 2 + MINUTE)
         }
     }
 
@@ -179,23 +185,23 @@ impl ReplacedLine {
 
     /// Advances through this line's due times up to another line's `success`. A due time counts as missed
     /// unless that success covers it, or it `is_excused`.
-    fn follow_until(&mut self, success: HostTime, is_excused: impl Fn(&Due) -> bool) {
+    fn follow_until(&mut self, success: HostTime, is_excused: impl Fn(&ScheduledStart) -> bool) {
         let Some(calendar) = self.calendar() else {
             return;
         };
-        let mut due = Due::starting_at(Every::Calendar(calendar.clone()), self.next);
-        due.policy.grace = self.grace();
+        let mut start = ScheduledStart::starting_at(Every::Calendar(calendar.clone()), self.next);
+        start.policy.grace = self.grace();
         for _ in 0..MISSED_MAX {
-            let reach = self.reach(&due);
-            if success <= due.at - reach {
-                self.next = due.at;
+            let reach = self.reach(&start);
+            if success <= start.due_at - reach {
+                self.next = start.due_at;
                 return;
             }
-            if success >= due.at + reach && !is_excused(&due) {
-                let missed = Missed::once(due.at.taken_as_store_time());
+            if success >= start.due_at + reach && !is_excused(&start) {
+                let missed = Missed::once(start.due_at.taken_as_store_time());
                 self.missed = Some(self.missed.map_or(missed, |earlier| earlier.and(missed)));
             }
-            due = due.following();
+            start = start.following();
         }
         self.next = calendar.next(success);
     }

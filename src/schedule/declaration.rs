@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::decision::calendar::Calendar;
-use super::decision::due::{Due, Every};
+use super::decision::due::{Every, ScheduledStart};
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::identity;
@@ -110,11 +110,12 @@ pub(crate) fn declare(
     declarer: &Declarer,
     now: Now,
 ) {
-    let due_by = |every| Due::starting_at(every, now.store_time().taken_as_host_time());
+    let start_by =
+        |every| ScheduledStart::starting_at(every, now.store_time().taken_as_host_time());
     let stored_row = ScheduleRow::read(rows);
     let is_known = stored_row.is_some();
-    let mut row =
-        stored_row.unwrap_or_else(|| last_success::first_row(key, &due_by(job.every.clone()), now));
+    let mut row = stored_row
+        .unwrap_or_else(|| last_success::first_row(key, &start_by(job.every.clone()), now));
     let stored =
         ScheduleState::from_records(&row, rows, now).with_holders(&rules::holders(rows, now));
     let mut records = stored.job.records.clone();
@@ -127,16 +128,16 @@ pub(crate) fn declare(
     };
     let is_edit = is_known && (new_times.is_some() || records.grace() != job.grace);
     if let Some((every, from)) = new_times {
-        let due = due_by(every);
+        let start = start_by(every);
         // A job that is overdue stays so.
         match stored.job.open_gap().filter(|_| is_known) {
             Some(missed) => records.note_overdue_edit(now.store_time(), missed),
             None => since = Some(from),
         }
         Resolution::forget_interval(&row, rows, now);
-        row.set_times(due.period(), due.cron_expression());
+        row.set_times(start.period(), start.cron_expression());
         row.write(rows);
-        records.follow_line_of(&due);
+        records.follow_line_of(&start);
     }
     records.declare(
         declarer.crontab,

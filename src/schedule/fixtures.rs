@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use super::decision::due::{HOUR, MINUTE};
 use super::decision::job::ScheduledJob;
-use super::{CheckIn, CheckedIn, Due, Every, Mismatch, ScheduleState, Stage, Warning, note_run};
+use super::{
+    CheckIn, CheckedIn, Every, Mismatch, ScheduleState, ScheduledStart, Stage, Warning, note_run,
+};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
@@ -36,36 +38,41 @@ pub(super) fn key_name() -> Key {
 }
 
 /// Returns a start of a job that is due at each full hour.
-pub(super) fn start(host: &str, command: &str, minute: u32) -> Due {
+pub(super) fn start(host: &str, command: &str, minute: u32) -> ScheduledStart {
     start_of_any_line(host, "0 * * * *", command, minute)
 }
 
 /// Returns a start of `report` under other fields.
-pub(super) fn start_of_line(host: &str, fields: &str, minute: u32) -> Due {
+pub(super) fn start_of_line(host: &str, fields: &str, minute: u32) -> ScheduledStart {
     start_of_any_line(host, fields, "report", minute)
 }
 
-pub(super) fn start_of_any_line(host: &str, fields: &str, command: &str, minute: u32) -> Due {
+pub(super) fn start_of_any_line(
+    host: &str,
+    fields: &str,
+    command: &str,
+    minute: u32,
+) -> ScheduledStart {
     let calendar = format!("CRON_TZ=UTC {fields}").parse().expect("a calendar");
     let who = Claimant {
         host: host.into(),
         command: command.into(),
         ..Claimant::default()
     };
-    let mut due = Due::starting_at(Every::Calendar(calendar), at(minute));
-    due.identity.job = JobIdentity::new(&who, command, None);
-    due.identity.origin = Some(Origin::new(host, "", command, None));
-    due
+    let mut start = ScheduledStart::starting_at(Every::Calendar(calendar), at(minute));
+    start.identity.job = JobIdentity::new(&who, command, None);
+    start.identity.origin = Some(Origin::new(host, "", command, None));
+    start
 }
 
 /// Returns an hourly start of `report` on web-1.
-pub(super) fn hourly(minute: u32) -> Due {
+pub(super) fn hourly(minute: u32) -> ScheduledStart {
     start("web-1", "report", minute)
 }
 
 /// Returns a start of a job with an interval of one hour.
-pub(super) fn interval(minute: u32) -> Due {
-    Due::starting_at(Every::Interval(HOUR), at(minute))
+pub(super) fn interval(minute: u32) -> ScheduledStart {
+    ScheduledStart::starting_at(Every::Interval(HOUR), at(minute))
 }
 
 /// Returns a job whose records are empty.
@@ -142,32 +149,43 @@ impl TestKey {
     }
 
     /// Lets a start arrive whose host agrees with the store about the time.
-    pub(super) fn arrive(&mut self, due: &Due) -> CheckedIn {
+    pub(super) fn arrive(&mut self, start: &ScheduledStart) -> CheckedIn {
         self.apply(
-            due,
+            start,
             Stage::Arriving,
-            store_time(due.started.taken_as_store_time()),
+            store_time(start.started.taken_as_store_time()),
         )
     }
 
     /// Lets a start check in at a minute of the store's clock.
-    pub(super) fn check_in(&mut self, due: &Due, stage: Stage, minute: u32) -> CheckedIn {
-        self.apply(due, stage, now(minute))
+    pub(super) fn check_in(
+        &mut self,
+        start: &ScheduledStart,
+        stage: Stage,
+        minute: u32,
+    ) -> CheckedIn {
+        self.apply(start, stage, now(minute))
     }
 
-    pub(super) fn check_out(&mut self, run: &Holder, status: u8, due: &Due, minute: u32) {
-        note_run(&mut self.rows, &exited(run, status), due, now(minute));
+    pub(super) fn check_out(
+        &mut self,
+        run: &Holder,
+        status: u8,
+        start: &ScheduledStart,
+        minute: u32,
+    ) {
+        note_run(&mut self.rows, &exited(run, status), start, now(minute));
     }
 
     /// Lets a start arrive, get the key, and exit at once with `status`.
-    pub(super) fn run(&mut self, due: &Due, status: u8) {
+    pub(super) fn run(&mut self, start: &ScheduledStart, status: u8) {
         self.last_token += 1;
         let run = lease(self.last_token, 0);
-        let now = store_time(due.started.taken_as_store_time());
-        let due = self.arrive(due).due;
-        let decision = self.apply(&due, Stage::Granted(run.grant.token), now);
+        let now = store_time(start.started.taken_as_store_time());
+        let start = self.arrive(start).start;
+        let decision = self.apply(&start, Stage::Granted(run.grant.token), now);
         assert_eq!(decision.skip_reason, None);
-        note_run(&mut self.rows, &exited(&run, status), &due, now);
+        note_run(&mut self.rows, &exited(&run, status), &start, now);
     }
 
     /// Gives the key to somebody else for one minute.
@@ -178,10 +196,10 @@ impl TestKey {
         self.rows.insert(row.grant.slot, row);
     }
 
-    fn apply(&mut self, due: &Due, stage: Stage, now: Now) -> CheckedIn {
+    fn apply(&mut self, start: &ScheduledStart, stage: Stage, now: Now) -> CheckedIn {
         let call = CheckIn {
             key: key_name(),
-            due: due.clone(),
+            start: start.clone(),
             waited: Duration::ZERO,
             stage,
         };

@@ -3,7 +3,7 @@
 //! A hung run or an indefinite block turns away every start on every host, and one start a day
 //! reports it. Likewise, one start reports an interrupted run that will not be restarted.
 
-use super::decision::due::Due;
+use super::decision::due::ScheduledStart;
 use super::decision::progress::renewing_run;
 use super::state::ScheduleState;
 use crate::lock::{Holder, State, Token};
@@ -22,24 +22,28 @@ impl ScheduleState {
 
     /// Returns whether another start has recently reported the run that holds the key. If not, records
     /// this start as the reporter.
-    pub(super) fn has_reported_hang(&mut self, due: &Due, holders: &[Holder]) -> bool {
+    pub(super) fn has_reported_hang(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
         renewing_run(holders).is_some_and(|run| {
-            let is_of_job = self.job.is_lease_of_job(run, Some(due));
-            !self.reports(is_of_job.then_some(run.grant.token), due)
+            let is_of_job = self.job.is_lease_of_job(run, Some(start));
+            !self.reports(is_of_job.then_some(run.grant.token), start)
         })
     }
 
     /// Returns whether this start has to report the interrupted run. Called when the job is out of
     /// tries, so the start cannot rerun it.
-    pub(super) fn reports_abandoned_run(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        let run = self.job.interrupted_run_for(due, holders);
-        run.is_some_and(|run| self.reports(Some(run.token), due))
+    pub(super) fn reports_abandoned_run(
+        &mut self,
+        start: &ScheduledStart,
+        holders: &[Holder],
+    ) -> bool {
+        let run = self.job.interrupted_run_for(start, holders);
+        run.is_some_and(|run| self.reports(Some(run.token), start))
     }
 
-    pub(super) fn reports(&mut self, run: Option<Token>, due: &Due) -> bool {
-        let has_expired = |reported| due.is_a_day_after(reported);
+    pub(super) fn reports(&mut self, run: Option<Token>, start: &ScheduledStart) -> bool {
+        let has_expired = |reported| start.is_a_day_after(reported);
         self.coverage
-            .claim_run_report(run, due.identity.id, due.started, has_expired)
+            .claim_run_report(run, start.identity.id, start.started, has_expired)
     }
 }
 
@@ -53,9 +57,9 @@ mod tests {
         let run = key.rows.get_mut(&0).expect("a lease");
         run.expires_at = now(minute).clock + 30_000;
         run.ttl = std::time::Duration::from_secs(30);
-        let mut due = hourly(minute);
-        due.identity.id = id;
-        let answer = key.check_in(&due, Stage::Refused, minute);
+        let mut start = hourly(minute);
+        start.identity.id = id;
+        let answer = key.check_in(&start, Stage::Refused, minute);
         answer.skip_reason.is_none() && !answer.remarks.is_obstacle_reported
     }
 

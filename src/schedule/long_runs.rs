@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::decision::due::{DAY, Due, HOUR, MINUTE, distance};
+use super::decision::due::{DAY, HOUR, MINUTE, ScheduledStart, distance};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, to_millis};
@@ -67,22 +67,22 @@ impl ScheduleState {
     }
 
     /// Counts the due times that have passed during a successful run.
-    pub(super) fn overrun_after(&self, entry: &Entry, due: &Due) -> Option<Overrun> {
+    pub(super) fn overrun_after(&self, entry: &Entry, start: &ScheduledStart) -> Option<Overrun> {
         let mut overrun = self.coverage.overrun();
         // The last due time that a run has outlasted usually gets the next run.
         if let Some(overrun) = &mut overrun
             && let Some(open) = overrun.open.take()
-            && distance(open, due.at) < due.spacing() / 2
+            && distance(open, start.due_at) < start.spacing() / 2
         {
             overrun.skipped.take_if(|skipped| *skipped == open);
             overrun.count = overrun.count.saturating_sub(1);
         }
-        let passed = due.due_times_until(due.started.max(self.job.now.taken_as_host_time()));
+        let passed = start.due_times_until(start.started.max(self.job.now.taken_as_host_time()));
         let now = self.job.now.taken_as_host_time();
         // Cron follows the time of day, which may have been stepped during the run. For an interval
         // job, use the store's clock, because the host's is unchecked.
-        let began = match entry.waited.filter(|_| !due.is_interval()) {
-            Some(waited) => due.started + waited,
+        let began = match entry.waited.filter(|_| !start.is_interval()) {
+            Some(waited) => start.started + waited,
             None => now - entry.held,
         };
         let mut during_run = passed.filter(|at| *at > began).take(MISSED_MAX).peekable();
@@ -95,7 +95,7 @@ impl ScheduleState {
             count: before.saturating_add(count),
             ended: self.job.now,
             open: Some(last),
-            skipped: first.filter(|_| !expects_overrun(due, entry, now.since(began))),
+            skipped: first.filter(|_| !expects_overrun(start, entry, now.since(began))),
         })
     }
 }
@@ -103,9 +103,9 @@ impl ScheduleState {
 /// Returns whether a run is expected to outlast a due time. A job that is due more often than
 /// hourly usually has a lock for just that reason. Other jobs must allow for it with `--timeout` or
 /// `--grace`.
-fn expects_overrun(due: &Due, run: &Entry, length: Duration) -> bool {
+fn expects_overrun(start: &ScheduledStart, run: &Entry, length: Duration) -> bool {
     let has_timeout = run.grant.owner.time_limit().is_some_and(|it| it.is_own);
-    due.spacing() < HOUR || has_timeout || due.policy.grace >= Some(length)
+    start.spacing() < HOUR || has_timeout || start.policy.grace >= Some(length)
 }
 
 #[cfg(test)]
@@ -156,13 +156,13 @@ mod tests {
                 length: 2 * HOUR,
                 is_own: true,
             });
-        for (run, due) in [
+        for (run, start) in [
             (lease(1, 95), start_of_line("web-1", "*/30 * * * *", 60)),
             (lease(1, 95), with_grace),
             (with_timeout, hourly(60)),
         ] {
             let mut key = TestKey::default();
-            key.check_out(&run, 0, &due, 155);
+            key.check_out(&run, 0, &start, 155);
             assert_eq!(key.state(300).skipped_due_time(true), None);
         }
     }

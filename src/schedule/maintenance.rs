@@ -5,7 +5,7 @@
 //! copies the block into the job's records. If an earlier version placed the block, the next start
 //! or alert copies it.
 
-use super::decision::due::{Due, MINUTE, distance};
+use super::decision::due::{MINUTE, ScheduledStart, distance};
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now, State};
@@ -28,26 +28,26 @@ impl ScheduleState {
 
     /// Extends the window back to a due time whose first start came late, but within the grace, and was
     /// blocked. For example: due at 02:00, blocked from 02:05, started at 02:10.
-    pub(super) fn extend_maintenance_to(&mut self, due: &Due, holders: &[Holder]) {
-        let record = self.job.records.record(due);
-        let is_first_start = record.is_some_and(|it| it.started() == due.started)
-            && self.job.records.run_for(due).is_none();
+    pub(super) fn extend_maintenance_to(&mut self, start: &ScheduledStart, holders: &[Holder]) {
+        let record = self.job.records.record(start);
+        let is_first_start = record.is_some_and(|it| it.started() == start.started)
+            && self.job.records.run_for(start).is_none();
         // Each start of an interval job is its own due time, so use the due time that the store
         // expects: one interval after the last run.
-        let (due_at, is_on_time) = if due.is_interval() {
+        let (due_at, is_on_time) = if start.is_interval() {
             let due_at = self.job.due_at();
-            let started = due.started.taken_as_store_time();
+            let started = start.started.taken_as_store_time();
             (due_at, !self.job.is_past_grace(due_at, started))
         } else {
-            (due.at.taken_as_store_time(), due.is_on_time())
+            (start.due_at.taken_as_store_time(), start.is_on_time())
         };
         if let Some(mut maintenance) = self.coverage.maintenance()
             && maintenance.from >= due_at + MINUTE
-            && maintenance.from <= due.started.taken_as_store_time()
+            && maintenance.from <= start.started.taken_as_store_time()
             && holders.iter().any(Holder::is_maintenance)
             && is_first_start
             && is_on_time
-            && !due.trigger.is_manual()
+            && !start.trigger.is_manual()
             && self.job.failed_at() < Some(due_at)
         {
             maintenance.from = due_at;
@@ -102,12 +102,16 @@ impl ScheduleState {
 
     /// Returns whether another start has reported the block. If not, records this start as the reporter.
     /// A block without an end is reported again each day.
-    pub(super) fn has_reported_block(&mut self, due: &Due, holders: &[Holder]) -> bool {
+    pub(super) fn has_reported_block(
+        &mut self,
+        start: &ScheduledStart,
+        holders: &[Holder],
+    ) -> bool {
         match holders.iter().find(|row| row.state == State::Blocked) {
             Some(block) if block.is_maintenance() => {
-                !self.coverage.claim_maintenance_report(due.identity.id)
+                !self.coverage.claim_maintenance_report(start.identity.id)
             }
-            Some(block) => !self.reports(Some(block.grant.token), due),
+            Some(block) => !self.reports(Some(block.grant.token), start),
             None => false,
         }
     }
@@ -211,9 +215,9 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         block(&mut key, 70, Some(200));
         let silent = [1, 2].map(|id| {
-            let mut due = hourly(120);
-            due.identity.id = id;
-            key.check_in(&due, Stage::Refused, 120)
+            let mut start = hourly(120);
+            start.identity.id = id;
+            key.check_in(&start, Stage::Refused, 120)
                 .remarks
                 .is_obstacle_reported
         });

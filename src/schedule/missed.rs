@@ -5,7 +5,7 @@ use std::iter::successors;
 use std::time::Duration;
 
 use super::decision::calendar::Calendar;
-use super::decision::due::{Due, Every, MINUTE, default_grace};
+use super::decision::due::{Every, MINUTE, ScheduledStart, default_grace};
 use super::decision::job::ScheduledJob;
 use super::state::ScheduleState;
 use crate::lock::{Holder, to_millis};
@@ -131,15 +131,15 @@ impl ScheduleState {
     }
 
     /// Returns the gap between the last success and a success for `due`, if there is a new one.
-    pub(super) fn missed_before(&self, due: &Due) -> Option<Missed> {
+    pub(super) fn missed_before(&self, start: &ScheduledStart) -> Option<Missed> {
         // With a wrong clock, the two times cannot be compared.
-        if due.admission.skew != 0 {
+        if start.admission.skew != 0 {
             return None;
         }
         let before_edit = self.job.records.overdue_edit().map(|edit| edit.missed);
-        let gap = match (before_edit, self.missed_at_current_times(due)) {
+        let gap = match (before_edit, self.missed_at_current_times(start)) {
             (Some(earlier), Some(later)) => earlier.and(later),
-            (Some(earlier), None) if due.replaces(earlier.last) => earlier.without_last()?,
+            (Some(earlier), None) if start.replaces(earlier.last) => earlier.without_last()?,
             (earlier, later) => earlier.or(later)?,
         };
         // A repeated call brings the same gap again.
@@ -149,18 +149,18 @@ impl ScheduleState {
 
     /// Returns the gap under the job's current times. An undeclared edit has no known date, so the gap
     /// then begins once both the old and the new line were due, and counts the rarer line's due times.
-    fn missed_at_current_times(&self, due: &Due) -> Option<Missed> {
+    fn missed_at_current_times(&self, start: &ScheduledStart) -> Option<Missed> {
         let open = self.job.due_at_current_times();
-        let first = match due.calendar() {
+        let first = match start.calendar() {
             Some(calendar) => self
                 .first_due_time_in_own_zone(calendar)
-                .or_else(|| self.started_due_time_before(due))
+                .or_else(|| self.started_due_time_before(start))
                 .unwrap_or_else(|| calendar.next(open.just_before())),
             None => open,
         };
-        let gap = Missed::between(first, due)?;
+        let gap = Missed::between(first, start)?;
         let stored_fields = self.job.calendar.as_ref().map(Calendar::fields);
-        if stored_fields.is_some() && stored_fields == due.calendar().map(Calendar::fields) {
+        if stored_fields.is_some() && stored_fields == start.calendar().map(Calendar::fields) {
             return Some(gap);
         }
         let by_old_line = Missed::until(open, gap.last, &self.job.every());
@@ -169,12 +169,12 @@ impl ScheduleState {
 
     /// Returns the first due time without a success, if it has a recorded start and is too far from `due`
     /// to be replaced by it. Such a due time stays missed even if the line is edited.
-    fn started_due_time_before(&self, due: &Due) -> Option<StoreTime> {
+    fn started_due_time_before(&self, start: &ScheduledStart) -> Option<StoreTime> {
         let first = self.job.due_at_current_times();
         let mut records = self.job.records.due_times().iter();
         let was_started =
             records.any(|it| it.stamp.at.taken_as_store_time() == first && !it.is_settled());
-        (was_started && !due.replaces(first)).then_some(first)
+        (was_started && !start.replaces(first)).then_some(first)
     }
 
     /// Returns the first due time in the zone of `calendar`, for a job that has never succeeded. A
@@ -199,11 +199,11 @@ impl ScheduledJob {
     }
 }
 
-impl Due {
+impl ScheduledStart {
     /// Returns whether this due time is close enough to replace `old`, a due time from before an
     /// edit.
     fn replaces(&self, old: StoreTime) -> bool {
-        self.at.taken_as_store_time() <= old + self.spacing() / 2
+        self.due_at.taken_as_store_time() <= old + self.spacing() / 2
     }
 }
 
@@ -218,8 +218,8 @@ impl Missed {
     }
 
     /// Returns the due times from `first` on that lie before `due`, if there are any.
-    pub(super) fn between(first: StoreTime, due: &Due) -> Option<Self> {
-        Self::until(first, due.earliest().taken_as_store_time(), &due.every)
+    pub(super) fn between(first: StoreTime, start: &ScheduledStart) -> Option<Self> {
+        Self::until(first, start.earliest().taken_as_store_time(), &start.every)
     }
 
     /// Returns the due times from `first` up to `end`, if there are any.
@@ -443,9 +443,9 @@ mod tests {
         let kind = |success| {
             let mut key = TestKey::default();
             for minute in [60, success] {
-                let mut due = hourly(minute);
-                due.policy.grace = Some(120 * MINUTE);
-                key.run(&due, 0);
+                let mut start = hourly(minute);
+                start.policy.grace = Some(120 * MINUTE);
+                key.run(&start, 0);
             }
             key.state(success).kind_of_gaps_after(StoreTime::EPOCH)
         };

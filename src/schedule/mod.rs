@@ -42,7 +42,7 @@ pub(crate) use check_out::{note_run, note_unscheduled, release};
 pub use decision::calendar::Calendar;
 pub(crate) use decision::calendar::named_zone;
 pub(crate) use decision::decide::{CheckIn, Stage};
-pub use decision::due::{Due, Every};
+pub use decision::due::{Every, ScheduledStart};
 pub(crate) use decision::due::{default_grace, is_a_day_after};
 pub(crate) use decision::last_success;
 pub use decision::last_success::Schedule;

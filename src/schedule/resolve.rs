@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::decision::due::Due;
+use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::progress::{is_held_back, may_have_job};
 use super::decision::start::Trigger;
@@ -33,18 +33,18 @@ pub(crate) fn resolve(
     if !job.has_troubled_due_time(&holders) {
         return Ok(());
     }
-    let mut due = job.last_troubled_due(&holders);
+    let mut start = job.last_troubled_start(&holders);
     let resolved = Resolved {
         by,
         reason,
-        due: job.stamp_to_resolve(&due),
-        is_interval: due.is_interval(),
-        since: job.end_of_a_success_for(&due),
-        last_due: job.last_success_before(&due.following()),
+        due: job.stamp_to_resolve(&start),
+        is_interval: start.is_interval(),
+        since: job.end_of_a_success_for(&start),
+        last_due: job.last_success_before(&start.following()),
     };
-    due.trigger = Trigger::Forced;
+    start.trigger = Trigger::Forced;
     let mut records = job.records;
-    records.record_or_add(&due).settle();
+    records.record_or_add(&start).settle();
     records.resolve(&resolved, row, rows, now);
     Ok(())
 }
@@ -63,12 +63,12 @@ impl ScheduledJob {
     }
 
     /// Returns the latest due time, or the one before it if the latest may yet get its first run.
-    fn last_troubled_due(&self, holders: &[Holder]) -> Due {
+    fn last_troubled_start(&self, holders: &[Holder]) -> ScheduledStart {
         let at = match &self.calendar {
             Some(calendar) => calendar.last(self.now),
             None => self.latest_time_of_interval(),
         };
-        let latest = Due::starting_at(self.every(), at.taken_as_host_time());
+        let latest = ScheduledStart::starting_at(self.every(), at.taken_as_host_time());
         let has_died = |row: &Holder| {
             row.state == State::Expired && self.is_lease_for(&latest, row, self.now.since(at))
         };
@@ -78,17 +78,17 @@ impl ScheduledJob {
         if was_tried || is_held_back(holders) || self.is_past_grace(at, self.now) {
             latest
         } else {
-            Due::starting_at(self.every(), latest.previous)
+            ScheduledStart::starting_at(self.every(), latest.previous)
         }
     }
 
     /// Returns the stamp that a resolution covers. For a failed manual run of an interval job that was
     /// not yet due, this is the run's own short stamp, so the scheduler's next run still happens.
-    fn stamp_to_resolve(&self, due: &Due) -> Stamp {
-        let is_early = due.is_interval() && due.at.taken_as_store_time() < self.due_at();
+    fn stamp_to_resolve(&self, start: &ScheduledStart) -> Stamp {
+        let is_early = start.is_interval() && start.due_at.taken_as_store_time() < self.due_at();
         match self.records.last_tried_due() {
-            Some(tried) if is_early && tried.stamp.at == due.at => tried.stamp,
-            _ => due.stamp(),
+            Some(tried) if is_early && tried.stamp.at == start.due_at => tried.stamp,
+            _ => start.stamp(),
         }
     }
 
@@ -106,12 +106,12 @@ impl ScheduledJob {
 
     /// Returns when a run for `due` would have ended, so that resolving does not shift the next due
     /// time.
-    fn end_of_a_success_for(&self, due: &Due) -> StoreTime {
+    fn end_of_a_success_for(&self, start: &ScheduledStart) -> StoreTime {
         let took = self
             .records
             .last_duration()
-            .filter(|took| *took < due.period());
-        (due.at.taken_as_store_time() + took.unwrap_or_default()).min(self.now)
+            .filter(|took| *took < start.period());
+        (start.due_at.taken_as_store_time() + took.unwrap_or_default()).min(self.now)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::advice::{Advice, Evidence, Remarks};
-use super::decision::due::Due;
+use super::decision::due::ScheduledStart;
 use super::decision::job::ScheduledJob;
 use super::decision::skip_reason::SkipReason;
 use crate::lock::rules::Rows;
@@ -31,7 +31,7 @@ pub struct ScheduleState {
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct CheckedIn {
     /// The start, with all that is known about it now. Later check-ins send this back.
-    pub due: Due,
+    pub start: ScheduledStart,
     /// The key's leases and blocks.
     pub holders: Vec<Holder>,
     /// Why the start need not run the job, if it need not.
@@ -135,15 +135,15 @@ mod tests {
     #[test]
     fn one_server_that_knows_of_an_earlier_run_keeps_a_job_from_running_twice() {
         let once_on = |host, id| {
-            let mut due = start(host, "report", 120);
-            (due.policy.at_most_once, due.identity.id) = (true, id);
-            due
+            let mut start = start(host, "report", 120);
+            (start.policy.at_most_once, start.identity.id) = (true, id);
+            start
         };
         let [mut missed_it, mut knows] = [(); 2].map(|()| TestKey::with_successes(&[60]));
         knows.check_in(&once_on("web-1", 1), Stage::Granted(Token(2)), 120);
         let call = CheckIn {
             key: key_name(),
-            due: once_on("web-2", 2),
+            start: once_on("web-2", 2),
             waited: std::time::Duration::ZERO,
             stage: Stage::Granted(Token(3)),
         };

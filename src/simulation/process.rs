@@ -87,8 +87,8 @@ impl Run {
             self.calls.push_back(Call::Forget(key(), former));
         }
         let grant = self.grant().clone();
-        let (Some(due), Some(StateMachine::Supervising(machine))) =
-            (&self.wanted.due, &self.machine)
+        let (Some(start), Some(StateMachine::Supervising(machine))) =
+            (&self.wanted.scheduled_start, &self.machine)
         else {
             return self.calls.push_back(Call::Release(grant, end, None));
         };
@@ -105,7 +105,7 @@ impl Run {
             ..Entry::new(grant, Kind::Run, claimant, ending)
         };
         let call = Call::FinishScheduled(
-            Box::new(due.clone()),
+            Box::new(start.clone()),
             end,
             Box::new(entry),
             RunContext::default(),
@@ -211,7 +211,7 @@ impl World {
                     run.calls.push_back(Call::Forget(key(), vec![waiter]));
                 }
                 if let Some(StateMachine::Acquiring(machine)) = &run.machine {
-                    run.wanted.due = machine.due().cloned();
+                    run.wanted.scheduled_start = machine.scheduled_start().cloned();
                 }
                 let now = run.clock(self.now);
                 let (machine, actions) = Supervisor::begin(self.options.plan, granted.sent, now);

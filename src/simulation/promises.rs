@@ -20,11 +20,10 @@ impl Run {
 
     /// Returns whether the job of `other` counts for the due time of this run.
     fn is_served_by(&self, other: &Self) -> bool {
-        let (Some(due), Some(job)) = (&self.wanted.due, other.job) else {
+        let (Some(start), Some(job)) = (&self.wanted.scheduled_start, other.job) else {
             return false;
         };
-        let is_recent =
-            matches!(due.every, Every::Interval(length) if job.started + length / 2 >= self.start);
+        let is_recent = matches!(start.every, Every::Interval(length) if job.started + length / 2 >= self.start);
         other.round >= self.round || is_recent
     }
 }
@@ -76,7 +75,11 @@ impl World {
                 .count()
         };
         let is_first = recorded(true) == 0;
-        let tries = run.wanted.due.as_ref().and_then(|due| due.policy.tries);
+        let tries = run
+            .wanted
+            .scheduled_start
+            .as_ref()
+            .and_then(|start| start.policy.tries);
         let may_try = tries.is_none_or(|tries| recorded(false) < tries.into());
 
         let number = |run: &Run| match run.wanted.condition {

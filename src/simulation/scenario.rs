@@ -12,7 +12,7 @@ use crate::lease::acquire::{WaitLimit, Wanted};
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind, Terms, Ttl};
 use crate::records::Condition;
-use crate::schedule::{Due, Every};
+use crate::schedule::{Every, ScheduledStart};
 
 /// Host clock drifts in parts per thousand, which the safety margin must cover.
 const DRIFTS: [i32; 3] = [0, 5, -5];
@@ -49,7 +49,7 @@ impl World {
             key: key(),
             ttl: self.options.ttl,
             terms: self.options.terms,
-            due: None,
+            scheduled_start: None,
             condition: None,
             outers: Vec::new(),
             slot: None,
@@ -179,10 +179,10 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
         let drift = world.dice.pick(&DRIFTS);
         for round in 1..=3 {
             let shown = round * period + world.dice.span(SECOND);
-            let mut due = Due::new(every.clone(), time_of_day(shown));
-            due.policy.tries = tries;
+            let mut start = ScheduledStart::new(every.clone(), time_of_day(shown));
+            start.policy.tries = tries;
             let run = world.add_run(shown + behind - ahead, drift);
-            run.wanted = run.wanted.clone().scheduled(due);
+            run.wanted = run.wanted.clone().scheduled(start);
             run.round = round;
         }
     }

@@ -14,7 +14,7 @@ use crate::lock::{
     Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
 use crate::records::Mark;
-use crate::schedule::{CheckIn, Due, Schedule, ScheduleState};
+use crate::schedule::{CheckIn, Schedule, ScheduleState, ScheduledStart};
 use crate::system::clock::Tick;
 
 /// A database that holds locks.
@@ -135,7 +135,7 @@ pub trait Store: Debug + Send {
     }
 
     /// Notes the end of a scheduled run in the schedule state of its key, before the release.
-    fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<()> {
+    fn note_run(&mut self, _entry: &Entry, _start: &ScheduledStart) -> Result<()> {
         Ok(())
     }
 

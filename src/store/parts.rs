@@ -20,7 +20,7 @@ use crate::lock::{
 };
 use crate::records::Mark;
 use crate::schedule;
-use crate::schedule::{CheckIn, Due, ScheduleState};
+use crate::schedule::{CheckIn, ScheduleState, ScheduledStart};
 use crate::system::clock::Tick;
 
 /// A built-in store.
@@ -194,9 +194,9 @@ impl<B: Backend> Store for B {
         self.schedule_states(key)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let rule = |rows: &mut Rows, now| start.apply(rows, now);
-        let states = Records::amend(self, &start.key, Amendment::Decision, rule)?;
+    fn check_in(&mut self, call: &CheckIn) -> Result<ScheduleState> {
+        let rule = |rows: &mut Rows, now| call.apply(rows, now);
+        let states = Records::amend(self, &call.key, Amendment::Decision, rule)?;
         let state = ScheduleState::decisive(states)
             .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
         if state.polls() {
@@ -213,8 +213,8 @@ impl<B: Backend> Store for B {
         Records::marks(self, key)
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut Rows, now| schedule::note_run(rows, entry, due, now);
+    fn note_run(&mut self, entry: &Entry, start: &ScheduledStart) -> Result<()> {
+        let rule = |rows: &mut Rows, now| schedule::note_run(rows, entry, start, now);
         Records::amend(self, &entry.grant.key, Amendment::EndOfRun, rule).map(drop)
     }
 

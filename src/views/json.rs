@@ -11,7 +11,7 @@ use crate::lock::{
 };
 use crate::masking::shown_command;
 use crate::output::text::rfc3339;
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::RunContext;
 
 /// The fields that current and past leases share.
@@ -224,10 +224,10 @@ pub(crate) struct DueTimes {
 }
 
 impl DueTimes {
-    pub(crate) fn of(due: Option<&Due>) -> Self {
+    pub(crate) fn of(start: Option<&ScheduledStart>) -> Self {
         Self {
-            due: due.and_then(|due| due.format(due.at)),
-            last_due: due.and_then(|due| due.format(due.admission.last_due?)),
+            due: start.and_then(|start| start.format(start.due_at)),
+            last_due: start.and_then(|start| start.format(start.admission.last_due?)),
         }
     }
 

@@ -17,7 +17,7 @@ use crate::lease::events::{Events, Incoming};
 use crate::lock::{Key, to_millis};
 use crate::masking::shown_command;
 use crate::output::{self, Console};
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::system::clock;
 use crate::system::files::expand_home;
 use crate::system::signals::Sig;
@@ -53,7 +53,7 @@ impl Epilogue {
     pub(super) fn refuse(
         &self,
         refused: Refused,
-        due: Option<&Due>,
+        start: Option<&ScheduledStart>,
         waited: Duration,
         console: Console,
         events: Option<&mut Events>,
@@ -83,7 +83,7 @@ impl Epilogue {
             renewals: 0,
             reason: refused.reason,
             interrupted: matches!(refused.kind, RefusalKind::Interrupted),
-            due: DueTimes::of(due),
+            due: DueTimes::of(start),
             holder: holder.map(|row| StatusRow::new(row, &[])),
         };
         self.write_report(&report, console);

@@ -6,7 +6,7 @@ use crate::commands::refusal::Refused;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
 use crate::lock::Key;
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::Endpoint;
 
 pub(super) struct RunMail {
@@ -25,10 +25,14 @@ impl RunMail {
     }
 
     /// Returns whether a refused start reports the outage, or `None` if no mail limit applies.
-    pub(super) fn role_of(&self, refusal: &Refusal, due: Option<&Due>) -> Option<MailRole> {
-        let due = due?;
+    pub(super) fn role_of(
+        &self,
+        refusal: &Refusal,
+        start: Option<&ScheduledStart>,
+    ) -> Option<MailRole> {
+        let start = start?;
         match refusal {
-            Refusal::Failed(_) => return self.store.role_of(due.started, due.period()),
+            Refusal::Failed(_) => return self.store.role_of(start.started, start.period()),
             // An interrupted wait, as in a shutdown, does not show that the outage is over.
             Refusal::Interrupted(_) => {}
             _ => self.store.reset(),
@@ -38,11 +42,15 @@ impl RunMail {
 
     /// Like `role_of`, for a start that got the lock. Call this after the release, because a hung
     /// disk must not delay the renewals.
-    pub(super) fn role_after(&self, outcome: &Outcome, due: Option<&Due>) -> Option<MailRole> {
-        let due = due?;
+    pub(super) fn role_after(
+        &self,
+        outcome: &Outcome,
+        start: Option<&ScheduledStart>,
+    ) -> Option<MailRole> {
+        let start = start?;
         self.store.reset();
         if let Outcome::NotStarted(_) = outcome {
-            return self.program.role_of(due.started, due.period());
+            return self.program.role_of(start.started, start.period());
         }
         self.program.reset();
         None

@@ -22,7 +22,7 @@ use self::outage::OutageAlarm;
 use self::runner::{Runner, job_variables};
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
-use super::claim::ScheduledStart;
+use super::claim::ScheduledWait;
 use super::nested::enclosing_lease;
 use super::refusal::RefusalKind;
 use super::session::Session;
@@ -63,35 +63,35 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     // Acquire.
     let store = &settings.endpoint;
     let console = setup.console;
-    let due_at_start = setup.due.take();
+    let scheduled_start = setup.scheduled_start.take();
     let started = clock::now();
     console.info(&format_args!(
         "asking {} for \"{}\"",
         store.identity(),
         claim.key
     ));
-    if let Some(due) = &due_at_start
-        && !due.head_start_of_others().is_zero()
+    if let Some(start) = &scheduled_start
+        && !start.head_start_of_others().is_zero()
     {
-        let head_start = output::exactly(due.head_start_of_others());
+        let head_start = output::exactly(start.head_start_of_others());
         console.info(&format_args!(
             "letting the preferred hosts go first, for {head_start}, unless the job is done"
         ));
     }
     let claimant = setup.claimant.clone();
     let events = &mut setup.events;
-    let due = due_at_start.as_ref();
-    let mut outage = OutageAlarm::new(epilogue, due, started, console);
+    let start = scheduled_start.as_ref();
+    let mut outage = OutageAlarm::new(epilogue, start, started, console);
     let on_outage = &mut |error: &_, length, events: &mut _| outage.observe(error, length, events);
     let turns = setup.turns.take();
-    let start = due.map(|due| ScheduledStart {
-        due,
+    let scheduled = start.map(|start| ScheduledWait {
+        start,
         turns,
         on_outage,
     });
-    let obtained = claim.acquire_with_progress(claimant, start, settings, events, console)?;
+    let obtained = claim.acquire_with_progress(claimant, scheduled, settings, events, console)?;
     let waited = clock::now() - started;
-    setup.due = obtained.due;
+    setup.scheduled_start = obtained.scheduled_start;
 
     // Run, or explain why not.
     let mail = console
@@ -101,13 +101,13 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(mail),
         Err(refusal) => {
             setup.guard.dismiss();
-            let due = setup.due.as_ref();
+            let start = setup.scheduled_start.as_ref();
             let has_hook_run = outage.has_run_hook_for(&refusal);
-            let mut refused = spec.refused(refusal, due, &obtained.remarks, mail, session);
+            let mut refused = spec.refused(refusal, start, &obtained.remarks, mail, session);
             if has_hook_run {
                 refused.kind = RefusalKind::ErrorAfterHook;
             }
-            Ok(epilogue.refuse(refused, due, waited, console, Some(&mut setup.events)))
+            Ok(epilogue.refuse(refused, start, waited, console, Some(&mut setup.events)))
         }
     }
 }

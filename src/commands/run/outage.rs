@@ -9,7 +9,7 @@ use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
 use crate::lock::to_millis;
 use crate::output::{self, Console};
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
@@ -17,7 +17,7 @@ use crate::views::DueTimes;
 
 pub(super) struct OutageAlarm<'a> {
     epilogue: &'a Epilogue,
-    due: Option<&'a Due>,
+    start: Option<&'a ScheduledStart>,
     started: Tick,
     console: Console,
     is_raised: bool,
@@ -26,13 +26,13 @@ pub(super) struct OutageAlarm<'a> {
 impl<'a> OutageAlarm<'a> {
     pub(super) fn new(
         epilogue: &'a Epilogue,
-        due: Option<&'a Due>,
+        start: Option<&'a ScheduledStart>,
         started: Tick,
         console: Console,
     ) -> Self {
         Self {
             epilogue,
-            due,
+            start,
             started,
             console,
             is_raised: false,
@@ -46,15 +46,15 @@ impl<'a> OutageAlarm<'a> {
         length: Duration,
         events: &mut Events,
     ) -> Option<Sig> {
-        let due = self.due?;
+        let start = self.start?;
         if length < TOLERATED_OUTAGE || self.is_raised {
             return None;
         }
         self.is_raised = true;
         let waited = to_millis(clock::now() - self.started);
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
-        variables.extend(DueTimes::of(Some(due)).variables());
-        let reason = output::not_run_yet(&self.epilogue.key, due, error);
+        variables.extend(DueTimes::of(Some(start)).variables());
+        let reason = output::not_run_yet(&self.epilogue.key, start, error);
         let call = HookCall {
             outcome: "error",
             reason: Some(&reason),

@@ -10,7 +10,7 @@ use crate::job::supervisor::Supervisor;
 use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
 use crate::output::{Console, ErrorMessage};
 use crate::records::Condition;
-use crate::schedule::{Due, JobEndCause};
+use crate::schedule::{JobEndCause, ScheduledStart};
 use crate::store::RunContext;
 use crate::system::signals;
 
@@ -88,10 +88,10 @@ impl RunResult {
     }
 
     /// Records the stop signal in `context`, and the cause of the job's end in `due`.
-    pub(super) fn note_in(&self, context: &mut RunContext, due: Option<&mut Due>) {
+    pub(super) fn note_in(&self, context: &mut RunContext, start: Option<&mut ScheduledStart>) {
         context.details.stopped_by = self.stop_signal.map(signals::name);
-        if let Some(due) = due {
-            due.end_cause = self.end_cause;
+        if let Some(start) = start {
+            start.end_cause = self.end_cause;
         }
     }
 

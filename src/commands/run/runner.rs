@@ -18,7 +18,7 @@ use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::nesting::{self, Outer};
 use crate::job::outcome::{Outcome, StartFault};
-use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
+use crate::job::supervisor::{Action, Event, Note, Supervisor, Survivors};
 use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming};
@@ -53,7 +53,7 @@ pub(super) struct Runner<'a> {
     gone_at: Option<Tick>,
     renewals: u64,
     /// Why the guard was asked to name the survivors.
-    naming: Option<Naming>,
+    survivors_to_report: Option<Survivors>,
     delivery: Delivery,
     /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
@@ -74,7 +74,7 @@ impl<'a> Runner<'a> {
             grant.key, grant.token, grant.owner
         ));
         Self {
-            context: spec.context(setup.due.as_ref()),
+            context: spec.context(setup.scheduled_start.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
             setup,
@@ -91,7 +91,7 @@ impl<'a> Runner<'a> {
             granted_at: clock::now(),
             gone_at: None,
             renewals: 0,
-            naming: None,
+            survivors_to_report: None,
             is_history_full: false,
         }
     }
@@ -104,13 +104,13 @@ impl<'a> Runner<'a> {
         let (outcome, ended) = self.supervise()?;
         let grant = &self.record.grant;
         let held_ms = to_millis(self.held());
-        let due = DueTimes::of(self.setup.due.as_ref());
+        let due_times = DueTimes::of(self.setup.scheduled_start.as_ref());
 
         let events = &mut self.setup.events;
         let mut delivery = self.delivery;
         delivery.begin(ended.succeeded, events);
         let result = ended.with_loss(delivery.loss());
-        if self.setup.due.is_some() || !result.succeeded || result.was_interrupted() {
+        if self.setup.scheduled_start.is_some() || !result.succeeded || result.was_interrupted() {
             events.ask(Call::KeepContext(grant.clone(), self.context));
         }
         if self.spec.keep_output && !result.succeeded {
@@ -119,9 +119,10 @@ impl<'a> Runner<'a> {
         events.dismiss_store();
         self.setup.guard.dismiss();
 
-        let role = mail.and_then(|mail| mail.role_after(&outcome, self.setup.due.as_ref()));
+        let role =
+            mail.and_then(|mail| mail.role_after(&outcome, self.setup.scheduled_start.as_ref()));
         ended.print(&outcome, role, console);
-        if self.setup.due.is_none() {
+        if self.setup.scheduled_start.is_none() {
             if !self.is_history_full {
                 self.setup.full_history.reset();
             } else if !result.succeeded {
@@ -143,7 +144,7 @@ impl<'a> Runner<'a> {
             reason: result.reason.clone(),
             interrupted: result.was_interrupted(),
             holder: None,
-            due: due.clone(),
+            due: due_times.clone(),
         };
         let mut written = report(&result);
         epilogue.write_report(&written, console);
@@ -151,7 +152,7 @@ impl<'a> Runner<'a> {
         let run_hook = |hook, reason: Option<&str>, events: &mut Events| {
             let mut variables = grant_variables(grant);
             variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
-            variables.extend(due.variables());
+            variables.extend(due_times.variables());
             let outcome = result.ending.as_str();
             let call = HookCall {
                 outcome,
@@ -285,7 +286,7 @@ impl<'a> Runner<'a> {
             Report::Left => Event::JobLeft,
             Report::Expired => Event::GuardExpired,
             Report::Survivors(pids) => {
-                let (key, why) = (&self.record.grant.key, self.naming.take()?);
+                let (key, why) = (&self.record.grant.key, self.survivors_to_report.take()?);
                 self.setup.console.survivors(key, why, &pids);
                 return None;
             }
@@ -345,8 +346,8 @@ impl<'a> Runner<'a> {
             Action::StopFirst(sig) => self.setup.guard.stop_first(sig),
             Action::Terminate(scope) => self.setup.guard.terminate(scope),
             Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_timeout()),
-            Action::Name(why) => {
-                self.naming = Some(why);
+            Action::ReportSurvivors(why) => {
+                self.survivors_to_report = Some(why);
                 self.setup.guard.name_survivors();
             }
             Action::StopSelf => return self.stop(|| signals::stop_self(Sig::Tstp.number())),
@@ -373,8 +374,8 @@ impl<'a> Runner<'a> {
             .map(|outcome| self.entry(outcome, machine));
         let (grant, events) = (&self.record.grant, &self.setup.events);
         events.forget(&grant.key, std::mem::take(&mut self.former));
-        let due = self.setup.due.as_ref();
-        events.ask(self.spec.release(grant, end, entry, due, &self.context));
+        let start = self.setup.scheduled_start.as_ref();
+        events.ask(self.spec.release(grant, end, entry, start, &self.context));
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
@@ -392,10 +393,10 @@ impl<'a> Runner<'a> {
         });
         let mut variables = job_variables(&self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
-        let due = DueTimes::of(self.setup.due.as_ref())
+        let due_times = DueTimes::of(self.setup.scheduled_start.as_ref())
             .variables()
             .into_iter();
-        variables.extend(due.map(|(name, value)| (name.to_owned(), value)));
+        variables.extend(due_times.map(|(name, value)| (name.to_owned(), value)));
         self.setup.guard.start(variables, deadline)
     }
 
@@ -422,7 +423,7 @@ impl<'a> Runner<'a> {
             self.delivery.confirm(limit);
         }
         let result = result.with_loss(self.delivery.loss());
-        result.note_in(&mut self.context, self.setup.due.as_mut());
+        result.note_in(&mut self.context, self.setup.scheduled_start.as_mut());
         let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
         Box::new(Entry {
             waited: Some(self.waited),

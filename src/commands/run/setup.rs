@@ -15,13 +15,13 @@ use crate::lease::events::{Connect, Events};
 use crate::lease::turns::Turns;
 use crate::lock::Claimant;
 use crate::output::Console;
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::system::terminal::{self, Terminal};
 
 pub(super) struct Setup {
     pub console: Console,
     pub claimant: Claimant,
-    pub due: Option<Due>,
+    pub scheduled_start: Option<ScheduledStart>,
     pub turns: Option<Turns>,
     pub full_history: FullHistoryWarning,
     /// The leases of the enclosing jobs.
@@ -55,14 +55,16 @@ impl Setup {
         let call_limit = spec.plan.lease.line.call_limit();
         let events = spec.claim.open_store(settings, call_limit, connects)?;
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
-        let due = spec.due(&claimant, settings);
-        console.mailed = due.as_ref().is_some_and(|due| !due.trigger.is_manual());
+        let scheduled_start = spec.scheduled_start(&claimant, settings);
+        console.mailed = scheduled_start
+            .as_ref()
+            .is_some_and(|start| !start.trigger.is_manual());
         let full_history =
             FullHistoryWarning::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
         let mut setup = Self {
             console,
             claimant,
-            due,
+            scheduled_start,
             turns,
             full_history,
             outers,

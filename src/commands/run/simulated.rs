@@ -16,7 +16,7 @@ use crate::lease::acquire::{Acquisition, Refusal, Wanted};
 use crate::lease::call::Call;
 use crate::lock::{Claimant, End, Entry, Grant};
 use crate::output::Console;
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::RunContext;
 use crate::system::clock;
 
@@ -25,7 +25,7 @@ pub(crate) struct SimulatedRun {
     session: Session,
     console: Console,
     claimant: Claimant,
-    due: Option<Due>,
+    scheduled_start: Option<ScheduledStart>,
     mail: Option<RunMail>,
     context: RunContext,
     waited: Option<Duration>,
@@ -38,8 +38,10 @@ impl SimulatedRun {
         let settings = session.settings().expect("settings");
         let spec = RunSpec::new(args, Some(settings));
         let claimant = config::claimant(&spec.command, None);
-        let due = spec.due(&claimant, settings);
-        console.mailed = due.as_ref().is_some_and(|due| !due.trigger.is_manual());
+        let scheduled_start = spec.scheduled_start(&claimant, settings);
+        console.mailed = scheduled_start
+            .as_ref()
+            .is_some_and(|start| !start.trigger.is_manual());
         let mail = || RunMail::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
         Self {
             mail: console.mailed.then(mail),
@@ -49,15 +51,17 @@ impl SimulatedRun {
             session,
             console,
             claimant,
-            due,
+            scheduled_start,
         }
     }
 
     pub(crate) fn wanted(&mut self) -> Wanted {
         let settings = self.session.settings().expect("settings");
-        self.spec
-            .claim
-            .wanted(self.claimant.clone(), self.due.as_ref(), settings)
+        self.spec.claim.wanted(
+            self.claimant.clone(),
+            self.scheduled_start.as_ref(),
+            settings,
+        )
     }
 
     /// Returns the call that counts a refusal in the history.
@@ -67,24 +71,24 @@ impl SimulatedRun {
 
     /// As at the end of `run`.
     pub(crate) fn refuse(self, machine: &Acquisition, refusal: Refusal) -> Exit {
-        let (due, remarks) = (machine.due(), machine.remarks());
+        let (start, remarks) = (machine.scheduled_start(), machine.remarks());
         let refused = self
             .spec
-            .refused(refusal, due, remarks, self.mail, self.session);
+            .refused(refusal, start, remarks, self.mail, self.session);
         refused.print(self.console)
     }
 
     /// As in `Runner::new`. Returns the plan for the supervisor.
     pub(crate) fn accept_grant(&mut self, machine: &Acquisition) -> RunPlan {
-        self.due = machine.due().cloned();
+        self.scheduled_start = machine.scheduled_start().cloned();
         self.waited = Some(clock::now() - machine.started());
-        self.context = self.spec.context(self.due.as_ref());
+        self.context = self.spec.context(self.scheduled_start.as_ref());
         self.spec.plan
     }
 
     /// Returns the job's `DBLOCK_DUE`, in Unix milliseconds.
     pub(crate) fn due_time(&self) -> Option<i64> {
-        Some(self.due.as_ref()?.at.unix_millis())
+        Some(self.scheduled_start.as_ref()?.due_at.unix_millis())
     }
 
     pub(crate) fn renewal(&self, grant: &Grant) -> Call {
@@ -100,7 +104,7 @@ impl SimulatedRun {
         held: Duration,
     ) -> Box<Entry> {
         let result = RunResult::of(&self.spec, outcome, machine);
-        result.note_in(&mut self.context, self.due.as_mut());
+        result.note_in(&mut self.context, self.scheduled_start.as_mut());
         let entry = result.entry(&self.spec, outcome, grant.clone(), self.claimant.clone());
         Box::new(Entry {
             waited: self.waited,
@@ -110,8 +114,13 @@ impl SimulatedRun {
     }
 
     pub(crate) fn release(&self, grant: &Grant, end: End, entry: Option<Box<Entry>>) -> Call {
-        self.spec
-            .release(grant, end, entry, self.due.as_ref(), &self.context)
+        self.spec.release(
+            grant,
+            end,
+            entry,
+            self.scheduled_start.as_ref(),
+            &self.context,
+        )
     }
 
     pub(crate) fn say(&self, note: &Note) {
@@ -126,10 +135,11 @@ impl SimulatedRun {
         machine: &Supervisor,
     ) -> (Exit, Option<Call>) {
         let result = RunResult::of(&self.spec, outcome, machine);
-        let due = self.due.as_ref();
-        let role = self.mail.and_then(|mail| mail.role_after(outcome, due));
+        let start = self.scheduled_start.as_ref();
+        let role = self.mail.and_then(|mail| mail.role_after(outcome, start));
         result.print(outcome, role, self.console);
-        let has_context = self.due.is_some() || !result.succeeded || result.was_interrupted();
+        let has_context =
+            self.scheduled_start.is_some() || !result.succeeded || result.was_interrupted();
         let call = has_context.then(|| Call::KeepContext(grant.clone(), self.context));
         (result.exit, call)
     }

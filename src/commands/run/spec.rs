@@ -21,7 +21,9 @@ use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
 use crate::output;
 use crate::records::{Condition, JobIdentity, Origin, RunDetails};
-use crate::schedule::{Due, Every, Preference, Remarks, RunPolicy, StartIdentity, Trigger};
+use crate::schedule::{
+    Every, Preference, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
+};
 use crate::store::RunContext;
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
@@ -157,12 +159,12 @@ impl RunSpec {
     }
 
     /// Returns what is known of a run before its job begins.
-    fn details(&self, due: Option<&Due>) -> RunDetails {
-        let calendar = due.and_then(Due::calendar);
+    fn details(&self, start: Option<&ScheduledStart>) -> RunDetails {
+        let calendar = start.and_then(ScheduledStart::calendar);
         let has_nameless_zone = calendar.is_some_and(|calendar| !calendar.has_named_zone());
         RunDetails {
             stopped_by: None,
-            restart_of: due.and_then(|due| due.admission.restart_of.clone()),
+            restart_of: start.and_then(|start| start.admission.restart_of.clone()),
             options: self.rerun_options.clone(),
             zone: config::tz().filter(|_| has_nameless_zone),
         }
@@ -172,8 +174,12 @@ impl RunSpec {
         self.every.is_some()
     }
 
-    /// Returns the due time that this start belongs to, if the job is a scheduled one.
-    pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
+    /// Describes this start and finds its due time, if the job is a scheduled one.
+    pub(super) fn scheduled_start(
+        &self,
+        who: &Claimant,
+        settings: &config::Settings,
+    ) -> Option<ScheduledStart> {
         let mut every = self.every.clone()?;
         let mut names_zone = false;
         // Debian's cron exports CRON_TZ but ignores it, so the zone is inferred from the start time.
@@ -182,10 +188,10 @@ impl RunSpec {
         {
             names_zone = calendar.remove_zone(&name);
         }
-        let mut due = Due::starting_at(every, clock::host_time());
-        due.names_zone = names_zone;
-        due.policy = self.policy.clone();
-        due.trigger = match self.trigger {
+        let mut start = ScheduledStart::starting_at(every, clock::host_time());
+        start.names_zone = names_zone;
+        start.policy = self.policy.clone();
+        start.trigger = match self.trigger {
             Some(TriggerArg::Manual) => Trigger::Forced,
             None if output::is_interactive() => Trigger::Terminal,
             _ if processes::is_reboot_job() => Trigger::Reboot,
@@ -193,34 +199,34 @@ impl RunSpec {
         };
         let schema = settings.schema.as_deref();
         let command = config::command_for_job_id(&self.command);
-        due.identity = StartIdentity {
+        start.identity = StartIdentity {
             // Hosts whose clocks agree may well start in the same millisecond.
             id: uuid::Uuid::new_v4().as_fields().0.into(),
             job: JobIdentity::new(who, &command, schema),
             origin: Some(Origin::new(&who.host, &config::machine(), &command, schema)),
         };
-        Some(due.in_one_of(&config::cron_zones()))
+        Some(start.in_one_of(&config::cron_zones()))
     }
 
     /// Returns the message and the status of a start that has not got the lock.
     pub(super) fn refused(
         &self,
         refusal: Refusal,
-        due: Option<&Due>,
+        start: Option<&ScheduledStart>,
         remarks: &Remarks,
         mail: Option<RunMail>,
         session: Session,
     ) -> Refused {
-        let role = mail.and_then(|mail| mail.role_of(&refusal, due));
-        let mut refused = match due {
-            Some(due) => {
-                let start = RefusedStart {
-                    due,
+        let role = mail.and_then(|mail| mail.role_of(&refusal, start));
+        let mut refused = match start {
+            Some(start) => {
+                let refused_start = RefusedStart {
+                    start,
                     remarks,
-                    details: &self.details(Some(due)),
+                    details: &self.details(Some(start)),
                     command: &self.command,
                 };
-                Refused::of_scheduled(refusal, &self.claim, &start, session)
+                Refused::of_scheduled(refusal, &self.claim, &refused_start, session)
             }
             None => Refused::of(refusal, &self.claim),
         };
@@ -231,12 +237,12 @@ impl RunSpec {
     }
 
     /// Returns the context to store with the run's history entry. Call this before the job reads its input.
-    pub(super) fn context(&self, due: Option<&Due>) -> RunContext {
+    pub(super) fn context(&self, start: Option<&ScheduledStart>) -> RunContext {
         RunContext {
-            due: DueTimes::of(due).due,
+            due: DueTimes::of(start).due,
             // Without a directory, no version suggests a command that repeats the run.
             directory: self.directory.clone().filter(|_| self.is_repeatable()),
-            details: self.details(due),
+            details: self.details(start),
         }
     }
 
@@ -246,16 +252,16 @@ impl RunSpec {
         grant: &Grant,
         mut end: End,
         entry: Option<Box<Entry>>,
-        due: Option<&Due>,
+        start: Option<&ScheduledStart>,
         context: &RunContext,
     ) -> Call {
         if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
             *succeeded = entry.succeeded();
         }
         let is_once = self.claim.condition == Some(Condition::Once);
-        match (due, entry) {
-            (Some(due), Some(entry)) => {
-                Call::FinishScheduled(Box::new(due.clone()), end, entry, context.clone())
+        match (start, entry) {
+            (Some(start), Some(entry)) => {
+                Call::FinishScheduled(Box::new(start.clone()), end, entry, context.clone())
             }
             (_, Some(entry)) if is_once && entry.succeeded() => Call::FinishOnce(entry),
             (_, entry) => Call::Release(grant.clone(), end, entry),

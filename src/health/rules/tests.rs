@@ -5,7 +5,9 @@ use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, TimeLimit, Token, Waiter};
 use crate::output::text::moment_in_zone;
-use crate::schedule::{self, CheckIn, DeclaredJob, Declarer, Due, Every, JobEndCause, Stage};
+use crate::schedule::{
+    self, CheckIn, DeclaredJob, Declarer, Every, JobEndCause, ScheduledStart, Stage,
+};
 use crate::store::RunContext;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -105,7 +107,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                 for started in [ago(age), ago(age) + 3 * 3_600_000] {
                     let call = CheckIn {
                         key: key.clone(),
-                        due: Due::new(every.clone().expect("a schedule"), started),
+                        start: ScheduledStart::new(every.clone().expect("a schedule"), started),
                         waited: Duration::ZERO,
                         stage: Stage::Arriving,
                     };
@@ -140,7 +142,7 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                 if let Some(every) = every.clone() {
                     let call = CheckIn {
                         key: key.clone(),
-                        due: Due::new(every, ago(run.held)),
+                        start: ScheduledStart::new(every, ago(run.held)),
                         waited: Duration::ZERO,
                         stage: Stage::Granted(run.grant.token),
                     };
@@ -181,21 +183,21 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                     matches!(run, "stopped" | "restarted").then(|| "SIGTERM".to_owned());
                 entry.ended_at = Some(ago(age));
                 if let Some(every) = every.clone() {
-                    let mut due = Due::new(every, ago(age));
-                    (due.policy.grace, due.policy.at_most_once) = (grace, at_most_once);
+                    let mut start = ScheduledStart::new(every, ago(age));
+                    (start.policy.grace, start.policy.at_most_once) = (grace, at_most_once);
                     if run == "stopped" || at_most_once {
                         let call = CheckIn {
                             key: key.clone(),
-                            due: due.clone(),
+                            start: start.clone(),
                             waited: Duration::ZERO,
                             stage: Stage::Granted(entry.grant.token),
                         };
                         call.apply(&mut noted, now(ago(age)));
                     }
                     if run == "stopped" {
-                        due.end_cause = JobEndCause::Interrupted;
+                        start.end_cause = JobEndCause::Interrupted;
                     }
-                    schedule::note_run(&mut noted, &entry, &due, now(ago(age)));
+                    schedule::note_run(&mut noted, &entry, &start, now(ago(age)));
                 }
                 entries.push(entry);
             }

@@ -15,7 +15,7 @@ mod vocabulary;
 
 use std::time::Duration;
 
-pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Naming, Note, RunPlan};
+pub(crate) use self::vocabulary::{Action, Event, KillMode, Leftovers, Note, RunPlan, Survivors};
 use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
 use crate::lease::hold::{HeldLease, Renewal, StoreRequest};
@@ -479,7 +479,7 @@ impl Supervisor {
                 }
                 self.kill(now, actions);
                 if self.report_at.take_if(|moment| now >= *moment).is_some() {
-                    actions.push(Action::Name(Naming::Leftovers));
+                    actions.push(Action::ReportSurvivors(Survivors::Leftovers));
                 }
             }
             RunPhase::Over(_) | RunPhase::Done => {}
@@ -521,7 +521,7 @@ impl Supervisor {
         }));
         if now - since >= REPORT_SURVIVORS_AFTER && !stopping.reported {
             stopping.reported = true;
-            actions.push(Action::Name(Naming::Unkillable));
+            actions.push(Action::ReportSurvivors(Survivors::Unkillable));
         }
         // The lease is kept as long as it is ours, even with survivors.
         if is_stuck && self.is_stopping_for_loss() && self.lease.may_be_taken(now) {

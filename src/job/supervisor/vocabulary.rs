@@ -70,7 +70,7 @@ pub(crate) enum Action {
     /// Kill the rest of the job.
     Kill(Scope),
     /// Report the remaining processes.
-    Name(Naming),
+    ReportSurvivors(Survivors),
     /// Stop dblock itself.
     StopSelf,
     /// Stop dblock and the others in its process group, as the terminal would have
@@ -88,9 +88,9 @@ pub(crate) enum Action {
     Finish(Outcome),
 }
 
-/// The reason for listing processes.
+/// Why processes of the job are still alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Naming {
+pub(crate) enum Survivors {
     /// The job's first process has ended, and these hold the lock.
     Leftovers,
     /// These could not be killed.

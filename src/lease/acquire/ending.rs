@@ -23,7 +23,7 @@ impl Acquisition {
     /// to succeed, even past that deadline.
     pub(super) fn call_deadline(&self, sleep: Duration, now: Tick) -> Option<Tick> {
         let deadline = self.deadline()?;
-        if self.contact.has_responded() || self.wanted.due.is_some() {
+        if self.contact.has_responded() || self.wanted.scheduled_start.is_some() {
             Some((deadline + FINAL_WAIT).max(now + sleep + self.time_for_a_call()))
         } else {
             // Until the store responds, all calls share one timeout. Pauses do not count towards
@@ -44,7 +44,7 @@ impl Acquisition {
         let first_contact = self.wanted.contact;
         let contact_ends = self.first_call_at + first_contact;
         let end = match self.wanted.wait_limit {
-            WaitLimit::For(length) if self.wanted.due.is_some() => {
+            WaitLimit::For(length) if self.wanted.scheduled_start.is_some() => {
                 contact_ends.max(self.started + length)
             }
             WaitLimit::For(length) if self.contact.has_responded() => self.started + length,
@@ -107,7 +107,7 @@ impl Acquisition {
         }
         // Back off longer, because all the other starts in this second may have filled the server.
         // The exception is a start that may have left a row behind, and must remove it soon.
-        if self.wanted.due.is_some() && !self.stray_rows.has_own() {
+        if self.wanted.scheduled_start.is_some() && !self.stray_rows.has_own() {
             failures = failures.saturating_add(backoff::FAILURES_TO_A_SECOND);
         }
         self.pause(failures, now)
@@ -138,7 +138,7 @@ impl Acquisition {
             // The password may be changing, or the service behind `password-command` may be down.
             StoreError::Denied(_) => {
                 let has_no_second_chance =
-                    self.wanted.due.is_some() && error.is_failed_password_command();
+                    self.wanted.scheduled_start.is_some() && error.is_failed_password_command();
                 !(self.is_waiting() || self.stray_rows.has_own() || has_no_second_chance)
             }
             other => !other.is_retryable(),
@@ -158,7 +158,7 @@ impl Acquisition {
         let was_never_writable =
             matches!(error, StoreError::ReadOnly(_)) && !self.contact.has_returned_rows();
         // The URL may name a replica, and then waiting would never end.
-        if was_never_writable && self.wanted.due.is_none() {
+        if was_never_writable && self.wanted.scheduled_start.is_none() {
             return Some(self.started + self.wanted.contact);
         }
         if let (StoreError::Denied(_), Some(since)) = (error, self.contact.refused_since()) {

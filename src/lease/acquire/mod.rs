@@ -419,8 +419,8 @@ impl Acquisition {
         self.stray_rows.note_attempt(owner.clone());
         self.last_attempt_at = now;
         let mut terms = self.wanted.terms;
-        if let Some(due) = &self.wanted.due {
-            terms.once_per = Some(due.success_lasts(now - self.started));
+        if let Some(start) = &self.wanted.scheduled_start {
+            terms.once_per = Some(start.success_lasts(now - self.started));
         }
         let request = Request {
             key: self.wanted.key.clone(),

@@ -107,10 +107,10 @@ impl Acquisition {
             obstacles.retain(|row| closes_key(row, &terms) || row.grant.slot == slot);
         }
         let waited = self.waited_before_rows();
-        if let Some(due) = &self.wanted.due
-            && let Some(run) = obstacles.iter().find(|row| due.is_run_by(row, waited))
+        if let Some(start) = &self.wanted.scheduled_start
+            && let Some(run) = obstacles.iter().find(|row| start.is_run_by(row, waited))
         {
-            self.wanted.wait_limit = WaitLimit::For(due.standby(run.ttl));
+            self.wanted.wait_limit = WaitLimit::For(start.standby(run.ttl));
         }
         // A reader waits for the writer, and not for the other readers.
         if terms.is_shared() && is_closed {

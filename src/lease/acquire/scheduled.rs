@@ -5,13 +5,15 @@ use super::parts::Pending;
 use super::{AcquireEvent, Acquisition, NextCall, Refusal, Step, WaitLimit, backoff};
 use crate::lease::call::Call;
 use crate::lock::{Grant, Holder, State};
-use crate::schedule::{CheckIn, CheckedIn, Due, Remarks, ScheduleState, SkipReason, Stage};
+use crate::schedule::{
+    CheckIn, CheckedIn, Remarks, ScheduleState, ScheduledStart, SkipReason, Stage,
+};
 use crate::system::clock::Tick;
 
 impl Acquisition {
     /// Returns the start of a scheduled job, with what its check-ins have shown.
-    pub(crate) fn due(&self) -> Option<&Due> {
-        self.wanted.due.as_ref()
+    pub(crate) fn scheduled_start(&self) -> Option<&ScheduledStart> {
+        self.wanted.scheduled_start.as_ref()
     }
 
     /// Returns what a scheduled job has to say if it runs nothing.
@@ -21,10 +23,15 @@ impl Acquisition {
 
     /// Returns the scheduled start if these events end its pause, so that it needs a turn at the
     /// store before they are handled. A signal among them must not wait for that.
-    pub(crate) fn needs_turn_before(&self, events: &[AcquireEvent], now: Tick) -> Option<&Due> {
+    pub(crate) fn needs_turn_before(
+        &self,
+        events: &[AcquireEvent],
+        now: Tick,
+    ) -> Option<&ScheduledStart> {
         let is_pause_over = self.is_pausing() && self.wake_at().is_some_and(|end| end <= now);
         let is_only_timer = matches!(events, [AcquireEvent::Timer]);
-        self.due().filter(|_| is_pause_over && is_only_timer)
+        self.scheduled_start()
+            .filter(|_| is_pause_over && is_only_timer)
     }
 
     /// Makes the first call, or the first after a pause.
@@ -61,16 +68,16 @@ impl Acquisition {
         if let Some(condition) = self.wanted.condition {
             return self.check_mark(condition, stage, now);
         }
-        let Some(due) = self.wanted.due.clone() else {
+        let Some(start) = self.wanted.scheduled_start.clone() else {
             return self.acquire(None, now);
         };
-        let start = CheckIn {
+        let check_in = CheckIn {
             key: self.wanted.key.clone(),
-            due,
+            start,
             waited: now - self.started,
             stage,
         };
-        self.ask(Call::CheckIn(Box::new(start)), now)
+        self.ask(Call::CheckIn(Box::new(check_in)), now)
     }
 
     pub(super) fn checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
@@ -78,29 +85,31 @@ impl Acquisition {
             return self.give_up(now);
         };
         let CheckedIn {
-            due,
+            start,
             holders,
             skip_reason,
             polls,
             remarks,
         } = *answer;
         if self.check_ins.before_attempt() == Some(Stage::Arriving) {
-            let head_start = self.due().map(Due::head_start_of_others);
+            let head_start = self
+                .scheduled_start()
+                .map(ScheduledStart::head_start_of_others);
             let until = self.started + head_start.unwrap_or_default();
             if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
                 // After the pause, the original start repeats its `Stage::Arriving` check-in.
-                if let Some(start) = &mut self.wanted.due {
-                    start.admission.has_arrived = true;
+                if let Some(waiting) = &mut self.wanted.scheduled_start {
+                    waiting.admission.has_arrived = true;
                 }
                 self.contact.succeeded();
                 self.check_ins.note_remarks(remarks);
                 return self.pause_within_wait(until, NextCall::Acquire);
             }
             // The schedule state may have changed the due time.
-            self.wanted.wait_limit = WaitLimit::For(due.wait_limit());
+            self.wanted.wait_limit = WaitLimit::For(start.wait_limit());
         }
         self.contact.succeeded();
-        self.wanted.due = Some(due.clone());
+        self.wanted.scheduled_start = Some(start.clone());
         self.check_ins.note_remarks(remarks);
         match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
@@ -120,9 +129,10 @@ impl Acquisition {
                 self.use_grant_unless(refusal, grant, sent, now)
             }
             (Some(Pending::Rows(rows)), _) => {
-                let skip_reason = schedule
-                    .job
-                    .skip_reason(&due, &rows, self.waited_before_rows());
+                let skip_reason =
+                    schedule
+                        .job
+                        .skip_reason(&start, &rows, self.waited_before_rows());
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
         }

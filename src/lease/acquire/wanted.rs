@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Terms, TimeLimit, Ttl};
 use crate::records::{Condition, Mark};
-use crate::schedule::{Due, SkipReason};
+use crate::schedule::{ScheduledStart, SkipReason};
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -27,7 +27,7 @@ pub(crate) struct Wanted {
     pub ttl: Ttl,
     pub terms: Terms,
     /// The due time that the lease is for, if the job is a scheduled one.
-    pub due: Option<Due>,
+    pub scheduled_start: Option<ScheduledStart>,
     /// The condition of `--once` or `--order`.
     pub condition: Option<Condition>,
     /// The leases of the enclosing jobs, the innermost last.
@@ -56,15 +56,15 @@ impl Wanted {
 
     /// Returns whether another run can make this one needless.
     pub(super) fn may_be_served(&self) -> bool {
-        self.due.is_some() || self.condition.is_some()
+        self.scheduled_start.is_some() || self.condition.is_some()
     }
 
     /// Adapts the request to a scheduled job, whose due time determines how long to wait.
-    pub(crate) fn scheduled(mut self, due: Due) -> Self {
-        self.terms.once_per = Some(due.remaining());
-        self.wait_limit = WaitLimit::For(due.wait_limit());
+    pub(crate) fn scheduled(mut self, start: ScheduledStart) -> Self {
+        self.terms.once_per = Some(start.remaining());
+        self.wait_limit = WaitLimit::For(start.wait_limit());
         self.outwaits_settling = true;
-        self.due = Some(due);
+        self.scheduled_start = Some(start);
         self
     }
 }

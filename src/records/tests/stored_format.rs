@@ -22,7 +22,7 @@ use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, SentAs
 use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, ScheduleRow, Stamp};
 use crate::records::{Repeats, Resolution};
-use crate::schedule::{Due, Every};
+use crate::schedule::{Every, ScheduledStart};
 use crate::system::moment::{Clock, HostTime, Moment};
 
 const NOW: Now = Now { clock: 0, day: 0 };
@@ -345,7 +345,7 @@ fn ids_of_jobs() {
 
 #[test]
 fn stamps_of_due_times() {
-    let stamp = |every, started| Due::starting_at(every, started).stamp();
+    let stamp = |every, started| ScheduledStart::starting_at(every, started).stamp();
     let calendar = |text: &str| Every::Calendar(text.parse().expect("a calendar"));
     let nightly = calendar("CRON_TZ=Europe/Berlin 0 2 * * *");
     assert_eq!(

@@ -2,19 +2,19 @@
 
 use super::evidence::{Advice, Observer};
 use crate::records::origins::AbsentFavourite;
-use crate::schedule::decision::due::Due;
+use crate::schedule::decision::due::ScheduledStart;
 
 impl Observer<'_> {
     /// Records whether the preferred host is absent. Called when a scheduled start begins its run.
-    pub(super) fn note_preference(&mut self, due: &Due) {
+    pub(super) fn note_preference(&mut self, start: &ScheduledStart) {
         // A takeover does not show which host got the lock first.
-        if self.job.records.run_for(due).is_some() {
+        if self.job.records.run_for(start).is_some() {
             return;
         }
-        let favourite = due.policy.preference.as_ref().map(|it| &*it.favourite);
+        let favourite = start.policy.preference.as_ref().map(|it| &*it.favourite);
         self.evidence
             .origins
-            .set_absent_favourite(favourite, due.at);
+            .set_absent_favourite(favourite, start.due_at);
     }
 }
 

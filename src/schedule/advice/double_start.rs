@@ -11,7 +11,7 @@ use super::pair::Pair;
 use super::recent::are_together;
 use crate::records::JobIdentity;
 use crate::records::origins::{DoubleStart, Start};
-use crate::schedule::decision::due::{Due, distance};
+use crate::schedule::decision::due::{ScheduledStart, distance};
 
 /// Cron starts the lines of one minute within this time.
 const AT_ONCE: Duration = Duration::from_secs(5);
@@ -29,15 +29,15 @@ struct TwoCommands {
 
 impl TwoCommands {
     /// Compares a start with an earlier start on the same machine.
-    fn of(due: &Due, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
-        let own = due.identity.origin?;
-        if own.command == earlier.command || !are_together(earlier.at, due.started) {
+    fn of(start: &ScheduledStart, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
+        let own = start.identity.origin?;
+        if own.command == earlier.command || !are_together(earlier.at, start.started) {
             return None;
         }
         Some(Self {
             digests: [earlier.command, own.command],
             may_differ_in_time: own.timeless == earlier.timeless
-                || distance(earlier.at, due.started) > AT_ONCE,
+                || distance(earlier.at, start.started) > AT_ONCE,
             other_job: other_job.clone(),
         })
     }
@@ -56,11 +56,11 @@ impl Observer<'_> {
     /// Records the evidence from a start. If two jobs are now proven, returns the one that did not
     /// run.
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
-        let Pair { due, run, .. } = pair;
+        let Pair { start, run, .. } = pair;
         let two = match pair.runner {
             Some(runner) if pair.has_one_host() => {
                 let start_of_run = Start::of(runner, run.started);
-                let two = TwoCommands::of(due, start_of_run, &due.identity.job)?;
+                let two = TwoCommands::of(start, start_of_run, &start.identity.job)?;
                 // Another machine may run the job next time.
                 self.watch(pair, true);
                 two
@@ -73,35 +73,36 @@ impl Observer<'_> {
                 due: run.due,
                 commands: two.digests,
                 repeated: last.is_some_and(|last| {
-                    self.job.records.precedes(last.due, due) && !two.may_be_one_job(&run.job, &last)
+                    self.job.records.precedes(last.due, start)
+                        && !two.may_be_one_job(&run.job, &last)
                 }),
             },
         };
         self.evidence.origins.set_double_start(double_start);
-        let cannot_wait = due.is_rare() && !two.may_be_one_job(&run.job, &DoubleStart::default());
+        let cannot_wait = start.is_rare() && !two.may_be_one_job(&run.job, &DoubleStart::default());
         (double_start.repeated || cannot_wait).then_some(two.other_job)
     }
 
     /// Compares a start with the first start on its machine. Used when the run is on another
     /// machine.
     fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
-        let Pair { due, run, .. } = pair;
+        let Pair { start, run, .. } = pair;
         // A run of an earlier version may have the same job id although its command differs.
-        let may_differ = pair.runner.is_none() && due.identity.job.command != run.job.command;
+        let may_differ = pair.runner.is_none() && start.identity.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
         let first_start = self.watch(pair, differs)?;
         let origins = &mut self.evidence.origins;
         // A job with another id is the clearer example.
         let is_clearer =
-            |known: &JobIdentity| known.id == run.job.id && due.identity.job.id != run.job.id;
+            |known: &JobIdentity| known.id == run.job.id && start.identity.job.id != run.job.id;
         if differs && origins.skipped_job().is_none_or(is_clearer) {
-            origins.set_skipped_job(due.identity.job.clone());
+            origins.set_skipped_job(start.identity.job.clone());
         }
         let other_job = match origins.skipped_job() {
-            Some(known) if !differs || known.host == due.host() => known,
-            _ => &due.identity.job,
+            Some(known) if !differs || known.host == start.host() => known,
+            _ => &start.identity.job,
         };
-        TwoCommands::of(due, first_start, other_job)
+        TwoCommands::of(start, first_start, other_job)
     }
 }
 

@@ -9,7 +9,7 @@ use super::evidence::Observer;
 use super::recent::{SAME_TICK, are_together};
 use super::remarks::Mismatch;
 use crate::lock::Holder;
-use crate::schedule::decision::due::Due;
+use crate::schedule::decision::due::ScheduledStart;
 use crate::schedule::decision::progress::renewing_run;
 use crate::schedule::identity::short_host;
 use crate::system::moment::HostTime;
@@ -19,68 +19,72 @@ impl Observer<'_> {
     /// is more than the grace after both its due time and the start of that run.
     ///
     /// Returns the mismatch if this start is the one to report it.
-    pub(super) fn check_start_time(&mut self, due: &Due, holders: &[Holder]) -> Option<Mismatch> {
+    pub(super) fn check_start_time(
+        &mut self,
+        start: &ScheduledStart,
+        holders: &[Holder],
+    ) -> Option<Mismatch> {
         // One host's cron may obey `CRON_TZ` while another's ignores it. Both are then on time.
-        let is_other_host = self.pair(due).is_none_or(|pair| !pair.has_one_host());
-        let has_other_zone = due.names_zone && is_other_host && due.is_punctual_somewhere();
+        let is_other_host = self.pair(start).is_none_or(|pair| !pair.has_one_host());
+        let has_other_zone = start.names_zone && is_other_host && start.is_punctual_somewhere();
         // The time at which a person has run an interval job says nothing about its scheduler.
         let last_run = self.job.records.last_run();
-        let follows_person = due.is_interval() && last_run.is_some_and(|run| run.is_manual);
-        if due.is_on_time() || has_other_zone || follows_person {
+        let follows_person = start.is_interval() && last_run.is_some_and(|run| run.is_manual);
+        if start.is_on_time() || has_other_zone || follows_person {
             return None;
         }
-        let delay = self.time_since_serving_start(due, holders);
+        let delay = self.time_since_serving_start(start, holders);
         // Record a start within the grace too, so that the host's next start is recognized as its second.
         let is_only_start_of_host =
-            due.is_interval() && delay >= SAME_TICK && self.is_only_start_of_host(due, holders);
-        if is_only_start_of_host || delay <= due.grace() {
+            start.is_interval() && delay >= SAME_TICK && self.is_only_start_of_host(start, holders);
+        if is_only_start_of_host || delay <= start.grace() {
             return None;
         }
 
-        let record = self.job.records.record_or_add(due);
-        if due.is_interval() && due.started != record.started() {
+        let record = self.job.records.record_or_add(start);
+        if start.is_interval() && start.started != record.started() {
             // This start is better evidence than an early run.
             record.remove_dropped(record.started());
         }
         let last = record.dropped().last().copied();
         // A repeated call finds its own start recorded, and gets the same answer again.
-        if last != Some(due.started) {
+        if last != Some(start.started) {
             // Of the hosts that start at the same tick, record only the first.
-            if last.is_some_and(|last| is_same_tick(due, last)) {
+            if last.is_some_and(|last| is_same_tick(start, last)) {
                 return None;
             }
-            record.add_dropped(due.started);
+            record.add_dropped(start.started);
         }
         let is_first_of_due_time = record.dropped().len() == 1;
 
         // One report for each due time is enough. But if all starts would be on time at another
         // offset from UTC, the scheduler meant each of them to run, so each is reported.
-        let mismatch = self.advice().describe_starts(due.calendar());
+        let mismatch = self.advice().describe_starts(start.calendar());
         let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
     }
 
     /// Records a start, and returns whether it is its host's only known start in the interval. Each host
     /// may start an interval job at a different time.
-    fn is_only_start_of_host(&mut self, due: &Due, holders: &[Holder]) -> bool {
-        let Some(pair) = self.pair(due) else {
+    fn is_only_start_of_host(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
+        let Some(pair) = self.pair(start) else {
             let running = renewing_run(holders);
             let host = running
                 .map(|run| &*run.claimant.host)
                 .or(self.job.last_host());
-            return host.is_some_and(|host| short_host(host) != due.host());
+            return host.is_some_and(|host| short_host(host) != start.host());
         };
-        if pair.has_one_host() || self.runs_too_often(due) {
+        if pair.has_one_host() || self.runs_too_often(start) {
             return false;
         }
         let first_start = self.watch(&pair, true);
-        first_start.is_none_or(|first| are_together(first.at, due.started))
+        first_start.is_none_or(|first| are_together(first.at, start.started))
     }
 
     /// Returns whether the last runs are, in total, half an interval ahead of schedule. Hosts that each
     /// start once, less than half an interval apart, cannot cause that. Pods with a new name for each
     /// start can.
-    fn runs_too_often(&self, due: &Due) -> bool {
+    fn runs_too_often(&self, start: &ScheduledStart) -> bool {
         let by_scheduler = self
             .job
             .records
@@ -91,18 +95,18 @@ impl Observer<'_> {
         let Some(last) = newest_first.next() else {
             return false;
         };
-        let interval = due.period();
+        let interval = start.period();
         (1..)
             .zip(newest_first)
             .any(|(runs, at)| last.since(at) + interval / 2 <= interval * runs)
     }
 
     /// Returns how long before this start the run that serves it was started.
-    fn time_since_serving_start(&self, due: &Due, holders: &[Holder]) -> Duration {
-        if !due.is_interval()
-            && let Some(run) = self.job.records.run_for(due)
+    fn time_since_serving_start(&self, start: &ScheduledStart, holders: &[Holder]) -> Duration {
+        if !start.is_interval()
+            && let Some(run) = self.job.records.run_for(start)
         {
-            return due.started.since(run.started);
+            return start.started.since(run.started);
         }
         // Intervals count by the store's clock, and earlier versions record no starts.
         let since_last_success_began =
@@ -113,8 +117,8 @@ impl Observer<'_> {
 }
 
 /// Returns whether a start came together with an earlier one.
-fn is_same_tick(due: &Due, earlier_start: HostTime) -> bool {
-    due.started.since(earlier_start) < SAME_TICK.min(due.grace())
+fn is_same_tick(start: &ScheduledStart, earlier_start: HostTime) -> bool {
+    start.started.since(earlier_start) < SAME_TICK.min(start.grace())
 }
 
 #[cfg(test)]
@@ -162,12 +166,12 @@ mod tests {
     fn a_start_that_a_persons_run_of_an_interval_serves_is_fine() {
         let is_reported = |trigger| {
             let mut key = TestKey::default();
-            let mut run = Due::starting_at(Every::Interval(HOUR), at(60));
+            let mut run = ScheduledStart::starting_at(Every::Interval(HOUR), at(60));
             run.trigger = trigger;
             run.identity.job.host = "web-1".to_owned();
             key.check_in(&run, Stage::Granted(Token(1)), 60);
             let mut state = key.state(80);
-            let mut start = Due::starting_at(Every::Interval(HOUR), at(80));
+            let mut start = ScheduledStart::starting_at(Every::Interval(HOUR), at(80));
             start.identity.job.host = "web-1".to_owned();
             let mut observer = Observer::new(&mut state.job, &mut state.evidence);
             let lease = crate::schedule::fixtures::lease(1, 20);
@@ -211,15 +215,15 @@ mod tests {
         let mut key = TestKey::default();
         let mut last_run = None;
         starts.into_iter().any(|(host, minute)| {
-            let due = start(&host, "report", minute).moved(Every::Interval(HOUR), at(minute));
+            let start = start(&host, "report", minute).moved(Every::Interval(HOUR), at(minute));
             if last_run.is_none_or(|ran| minute - ran >= 30) {
                 last_run = Some(minute);
-                key.run(&due, 0);
+                key.run(&start, 0);
                 return false;
             }
             let mut state = key.state(minute);
             let mut observer = Observer::new(&mut state.job, &mut state.evidence);
-            observer.check_start_time(&due, &[]).is_some()
+            observer.check_start_time(&start, &[]).is_some()
         })
     }
 

@@ -8,33 +8,33 @@ use std::time::Duration;
 use super::evidence::{Advice, Observer};
 use super::remarks::Mismatch;
 use crate::records::journal::DueRecord;
-use crate::schedule::decision::due::Due;
+use crate::schedule::decision::due::ScheduledStart;
 use crate::schedule::decision::start::Trigger;
 
 /// How many runs in a row have to be early. Fewer may be hosts that take over from each other.
 const IN_A_ROW: usize = 3;
 
 impl Observer<'_> {
-    pub(super) fn check_for_early_runs(&mut self, due: &Due) {
-        if !due.is_interval() || due.trigger == Trigger::Reboot {
+    pub(super) fn check_for_early_runs(&mut self, start: &ScheduledStart) {
+        if !start.is_interval() || start.trigger == Trigger::Reboot {
             return;
         }
-        let Some(last) = self.job.records.position(due) else {
+        let Some(last) = self.job.records.position(start) else {
             return;
         };
         let Some(first) = last.checked_sub(IN_A_ROW) else {
             return;
         };
         let records = &mut self.job.records.due_times_mut()[first..=last];
-        let soonest = due
+        let soonest = start
             .period()
-            .saturating_sub(due.grace().max(due.period() / 4));
+            .saturating_sub(start.grace().max(start.period() / 4));
         let is_early = |pair: &[DueRecord]| {
             let is_by_scheduler = pair.iter().all(|it| !it.is_intended() && it.skew == 0);
             let apart = pair[1].stamp.at.since(pair[0].stamp.at);
             is_by_scheduler
                 && pair[0].is_settled()
-                && pair[0].has_interval(due.period())
+                && pair[0].has_interval(start.period())
                 && apart < soonest
         };
         // Starts that really were dropped already say that the job is started too often.

@@ -2,7 +2,7 @@
 
 use super::evidence::Observer;
 use super::recent::are_together;
-use crate::schedule::decision::due::{Due, HOUR};
+use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
 impl Observer<'_> {
     /// Returns whether a start that finds no tries left must report that, and records the report.
@@ -11,12 +11,12 @@ impl Observer<'_> {
     /// failure. A later start may be a person's "run now", or a line that starts every minute. So
     /// only the first start within the grace reports, and after the grace one start every half
     /// hour.
-    pub(super) fn reports_last_try(&mut self, due: &Due) -> bool {
-        let Some(record) = self.job.records.record(due) else {
+    pub(super) fn reports_last_try(&mut self, start: &ScheduledStart) -> bool {
+        let Some(record) = self.job.records.record(start) else {
             return false;
         };
-        let last_run = self.job.records.run_for(due).map(|run| run.started);
-        if are_together(last_run.unwrap_or(record.started()), due.started) {
+        let last_run = self.job.records.run_for(start).map(|run| run.started);
+        if are_together(last_run.unwrap_or(record.started()), start.started) {
             return false;
         }
         let due_time = record.stamp.at;
@@ -27,15 +27,15 @@ impl Observer<'_> {
             .origins
             .last_try_reported()
             .is_some_and(|earlier| {
-                let is_enough = if is_late(due.started) {
-                    is_late(earlier) && due.started.since(earlier) < HOUR / 2
+                let is_enough = if is_late(start.started) {
+                    is_late(earlier) && start.started.since(earlier) < HOUR / 2
                 } else {
                     earlier >= record.started()
                 };
-                earlier != due.started && is_enough
+                earlier != start.started && is_enough
             });
         if !is_reported {
-            self.evidence.origins.report_last_try(due.started);
+            self.evidence.origins.report_last_try(start.started);
         }
         !is_reported
     }
@@ -48,9 +48,9 @@ mod tests {
     #[test]
     fn the_first_later_start_within_the_grace_reports_and_after_it_one_in_each_half_hour() {
         let with_one_try = |minute| {
-            let mut due = hourly(minute);
-            due.policy.tries = Some(1);
-            due
+            let mut start = hourly(minute);
+            start.policy.tries = Some(1);
+            start
         };
         let mut key = TestKey::default();
         for hour in [60, 120] {

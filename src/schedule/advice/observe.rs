@@ -5,7 +5,7 @@ use super::remarks::{Mismatch, Remarks, Warning};
 use crate::lock::{Holder, Token};
 use crate::schedule::decision::clock::HostClock;
 use crate::schedule::decision::decide::{Decision, Stage};
-use crate::schedule::decision::due::Due;
+use crate::schedule::decision::due::ScheduledStart;
 use crate::schedule::decision::skip_reason::SkipReason;
 use crate::schedule::decision::start::Trigger;
 
@@ -17,19 +17,19 @@ impl Observer<'_> {
         decision: &Decision,
         holders: &[Holder],
     ) -> Remarks {
-        let due = &decision.due;
+        let start = &decision.start;
         // Any start can show a wrong clock.
         let mut remarks = Remarks {
             warning: clock_mismatch(decision).map(Warning::Mismatch),
             ..Remarks::default()
         };
         // A person may start any command at any time.
-        if !due.trigger.is_manual() {
+        if !start.trigger.is_manual() {
             if stage == Stage::Arriving {
-                self.note_second_line(due);
+                self.note_second_line(start);
                 let skip_reason = decision.skip_reason.as_ref();
                 let is_out_of_tries = skip_reason.is_some_and(SkipReason::is_out_of_tries);
-                remarks.reports_last_try = is_out_of_tries && self.reports_last_try(due);
+                remarks.reports_last_try = is_out_of_tries && self.reports_last_try(start);
             }
             if let Some(skip_reason) = decision.skip_reason.as_ref().filter(|it| it.is_served()) {
                 // A start that stands by may still take over the job, and then prints no warning.
@@ -39,10 +39,10 @@ impl Observer<'_> {
             }
         }
         if let Some(token) = decision.begins_run(stage) {
-            self.observe_run(due, token);
+            self.observe_run(start, token);
         }
-        if !due.trigger.is_manual() {
-            self.check_for_early_runs(due);
+        if !start.trigger.is_manual() {
+            self.check_for_early_runs(start);
         }
         remarks
     }
@@ -55,15 +55,15 @@ impl Observer<'_> {
         holders: &[Holder],
         ends_here: bool,
     ) -> Option<Warning> {
-        let due = &decision.due;
-        let should_be_on_time = !decision.clock.is_wrong() && due.trigger != Trigger::Reboot;
+        let start = &decision.start;
+        let should_be_on_time = !decision.clock.is_wrong() && start.trigger != Trigger::Reboot;
         let wrong_time = if stage == Stage::Arriving && should_be_on_time {
-            self.check_start_time(due, holders)
+            self.check_start_time(start, holders)
         } else {
             None
         };
-        let two_jobs = self.check_for_two_jobs(due);
-        let suspicion = self.check_for_variants(due, ends_here);
+        let two_jobs = self.check_for_two_jobs(start);
+        let suspicion = self.check_for_variants(start, ends_here);
         // Only one warning is reported, the most serious first.
         two_jobs
             .map(Warning::Mismatch)
@@ -71,30 +71,30 @@ impl Observer<'_> {
             .or(wrong_time.map(Warning::Mismatch))
     }
 
-    fn observe_run(&mut self, due: &Due, token: Token) {
+    fn observe_run(&mut self, start: &ScheduledStart, token: Token) {
         // Check for two jobs: if a different job takes over, its success would hide the first job's
         // failure.
-        if !due.trigger.is_manual() {
-            self.check_for_two_jobs_at_takeover(due);
-            self.note_preference(due);
+        if !start.trigger.is_manual() {
+            self.check_for_two_jobs_at_takeover(start);
+            self.note_preference(start);
         }
         // This start may have been recorded as dropped before it took over. Remove that record.
-        if !self.job.records.has_begun(due, token)
-            && let Some(index) = self.job.records.position(due)
+        if !self.job.records.has_begun(start, token)
+            && let Some(index) = self.job.records.position(start)
         {
-            self.job.records.due_times_mut()[index].remove_dropped(due.started);
+            self.job.records.due_times_mut()[index].remove_dropped(start.started);
         }
-        let (start, line) = (&due.identity, due.stamp().line);
+        let (identity, line) = (&start.identity, start.stamp().line);
         self.evidence
             .origins
-            .begin_run(start.origin, &start.job, line);
+            .begin_run(identity.origin, &identity.job, line);
     }
 }
 
 fn clock_mismatch(decision: &Decision) -> Option<Mismatch> {
     match decision.clock {
         HostClock::Wrong { skew, is_first } if is_first => Some(Mismatch::Clock {
-            host: decision.due.host().to_owned(),
+            host: decision.start.host().to_owned(),
             skew,
         }),
         _ => None,

@@ -3,14 +3,14 @@
 use super::evidence::Observer;
 use crate::records::origins::{Difference, Start};
 use crate::records::{JobIdentity, Origin, Run};
-use crate::schedule::decision::due::{Due, HOUR};
+use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
 /// A start and the run for its due time.
 ///
 /// Earlier versions record no origin for their runs. In that case only the shortened names in the
 /// journal are compared, as those versions do.
 pub(super) struct Pair<'a> {
-    pub due: &'a Due,
+    pub start: &'a ScheduledStart,
     pub run: Run,
     pub runner: Option<Origin>,
 }
@@ -18,12 +18,12 @@ pub(super) struct Pair<'a> {
 impl Pair<'_> {
     /// Returns the origins of the start and of the run.
     pub(super) fn origins(&self) -> Option<(Origin, Origin)> {
-        self.due.identity.origin.zip(self.runner)
+        self.start.identity.origin.zip(self.runner)
     }
 
     /// Returns whether the commands are equal, or differ only in the names of their hosts.
     pub(super) fn has_one_command(&self) -> bool {
-        let (start, run) = (&self.due.identity.job, &self.run.job);
+        let (start, run) = (&self.start.identity.job, &self.run.job);
         match self.origins() {
             Some((start, run)) => start.command == run.command || start.anonymous == run.anonymous,
             None => {
@@ -33,7 +33,7 @@ impl Pair<'_> {
     }
 
     pub(super) fn has_one_program(&self) -> bool {
-        let (start, run) = (&self.due.identity.job, &self.run.job);
+        let (start, run) = (&self.start.identity.job, &self.run.job);
         match self.origins() {
             Some((start, run)) => start.program == run.program,
             None => start.program() == run.program() && start.schema == run.schema,
@@ -43,7 +43,7 @@ impl Pair<'_> {
     pub(super) fn has_one_host(&self) -> bool {
         match self.origins() {
             Some((start, run)) => start.machine == run.machine,
-            None => self.due.host() == self.run.job.host,
+            None => self.start.host() == self.run.job.host,
         }
     }
 
@@ -54,44 +54,45 @@ impl Pair<'_> {
 
     /// Returns the job that ran, and the one that did not.
     pub(super) fn jobs(&self) -> [JobIdentity; 2] {
-        [self.run.job.clone(), self.due.identity.job.clone()]
+        [self.run.job.clone(), self.start.identity.job.clone()]
     }
 }
 
 impl Observer<'_> {
     /// Pairs a start with the last run, if that was for its due time.
-    pub(super) fn pair<'a>(&self, due: &'a Due) -> Option<Pair<'a>> {
-        let run = self.job.records.run_for(due)?;
+    pub(super) fn pair<'a>(&self, start: &'a ScheduledStart) -> Option<Pair<'a>> {
+        let run = self.job.records.run_for(start)?;
         let runner = self.evidence.origins.origin_of_run(&run.job);
-        Some(Pair { due, run, runner })
+        Some(Pair { start, run, runner })
     }
 
     /// Records the pair's start under its machine, because a second crontab line may be on a
     /// machine that never wins the lock. Returns that machine's first recorded start for the due
     /// time.
     pub(super) fn watch(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
-        let Pair { due, run, .. } = pair;
+        let Pair { start, run, .. } = pair;
         let difference = match differs {
             false => Difference::None,
-            true if due.identity.job.id == run.job.id => Difference::Slight,
+            true if start.identity.job.id == run.job.id => Difference::Slight,
             true => Difference::OtherId,
         };
         let origins = &mut self.evidence.origins;
-        origins.watch(run.due, due.identity.origin?, due.started, difference)
+        origins.watch(run.due, start.identity.origin?, start.started, difference)
     }
 
     /// Marks a start as intended if its host has just run the job from another crontab line. The
     /// user wants both runs, so the second does not mean that hosts disagree about the time.
-    pub(super) fn note_second_line(&mut self, due: &Due) {
+    pub(super) fn note_second_line(&mut self, start: &ScheduledStart) {
         let (Some(origin), Some(earlier)) =
-            (due.identity.origin, self.job.records.record_before(due))
+            (start.identity.origin, self.job.records.record_before(start))
         else {
             return;
         };
         let line = earlier.stamp.line;
-        let is_soon_after = line != due.stamp().line && due.at.since(earlier.stamp.at) <= HOUR;
+        let is_soon_after =
+            line != start.stamp().line && start.due_at.since(earlier.stamp.at) <= HOUR;
         if is_soon_after && self.evidence.origins.has_run_on(line, origin.machine) {
-            self.job.records.record_or_add(due).set_intended(true);
+            self.job.records.record_or_add(start).set_intended(true);
         }
     }
 }

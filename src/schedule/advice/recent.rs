@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::records::JobRecords;
 use crate::records::journal::DueRecord;
-use crate::schedule::decision::due::{Due, distance};
+use crate::schedule::decision::due::{ScheduledStart, distance};
 use crate::system::moment::HostTime;
 
 /// Starts that are closer than this come from the same tick of the hosts' schedulers.
@@ -22,15 +22,15 @@ pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
 
 impl JobRecords {
     /// Returns the record of the due time before this start's.
-    pub(super) fn record_before(&self, due: &Due) -> Option<&DueRecord> {
-        self.due_times()[..self.position(due)?].last()
+    pub(super) fn record_before(&self, start: &ScheduledStart) -> Option<&DueRecord> {
+        self.due_times()[..self.position(start)?].last()
     }
 
     /// Returns whether `due_time` directly precedes the due time of a start, either in the records or in
     /// the start's own calendar.
-    pub(super) fn precedes(&self, due_time: HostTime, due: &Due) -> bool {
-        let recorded = self.record_before(due).map(|record| record.stamp.at);
-        recorded == Some(due_time) || due.previous == due_time
+    pub(super) fn precedes(&self, due_time: HostTime, start: &ScheduledStart) -> bool {
+        let recorded = self.record_before(start).map(|record| record.stamp.at);
+        recorded == Some(due_time) || start.previous == due_time
     }
 
     /// Returns whether a due time is among the last three. Three allows for one due time with no

@@ -56,15 +56,15 @@ fn comes_too_soon(first: Stamp, second: Stamp) -> bool {
 mod tests {
     use super::*;
     use crate::schedule::fixtures::{TestKey, at};
-    use crate::schedule::{Due, Every};
+    use crate::schedule::{Every, ScheduledStart};
 
     /// Runs a job at 0:00 and 2:00, in a zone whose name is also that of the host.
     fn run_in(key: &mut TestKey, zone: &str, hour: u32) {
         let calendar = format!("CRON_TZ={zone} 0 0,2 * * *");
         let every = Every::Calendar(calendar.parse().expect("a calendar"));
-        let mut due = Due::starting_at(every, at(hour * 60));
-        due.identity.job.host = zone.into();
-        key.run(&due, 0);
+        let mut start = ScheduledStart::starting_at(every, at(hour * 60));
+        start.identity.job.host = zone.into();
+        key.run(&start, 0);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use super::evidence::{Advice, Observer};
 use super::recent::LONGEST_DEPLOYMENT;
 use crate::records::JobIdentity;
 use crate::records::variants::{Commands, Suspicion};
-use crate::schedule::decision::due::{DAY, Due, HOUR};
+use crate::schedule::decision::due::{DAY, HOUR, ScheduledStart};
 use crate::system::moment::HostTime;
 
 /// For this long after a suspicion arises, a new command joins it instead of raising another. The
@@ -106,13 +106,13 @@ impl Observer<'_> {
     }
 
     /// Returns the suspicion if no other start has printed it, and records that this one does.
-    pub(super) fn print_suspicion(&mut self, due: &Due) -> Option<Suspicion> {
+    pub(super) fn print_suspicion(&mut self, start: &ScheduledStart) -> Option<Suspicion> {
         // Every release has been silent about commands that differ only in long numbers, such as an
         // address for each host. Those lines stay silent under cron.
         if self.advice().suspicion()?.has_one_id() {
             return None;
         }
-        self.evidence.variants.claim_printing(due.started)
+        self.evidence.variants.claim_printing(start.started)
     }
 }
 
@@ -130,7 +130,7 @@ mod tests {
 
     /// Plays 50 hours in which the first of two starts runs the job. Returns the hours at which the
     /// second prints a suspicion.
-    fn play(key: &mut TestKey, starts: impl Fn(u32) -> [Due; 2]) -> Vec<u32> {
+    fn play(key: &mut TestKey, starts: impl Fn(u32) -> [ScheduledStart; 2]) -> Vec<u32> {
         let prints = |hour: &u32| {
             let [first, second] = starts(hour * 60);
             key.run(&first, 0);

@@ -16,7 +16,7 @@ use crate::records::variants::Commands;
 use crate::records::{JobIdentity, JobRecords, Origin, Origins, Variants};
 use crate::schedule::decision::start::Trigger;
 use crate::schedule::fixtures::{TestKey, at, lease, now, start_of_any_line};
-use crate::schedule::{Due, Every, SkipReason, Stage};
+use crate::schedule::{Every, ScheduledStart, SkipReason, Stage};
 use crate::system::moment::HostTime;
 
 const HOSTS: [&str; 3] = ["web-1", "web-2", "db-1"];
@@ -74,25 +74,25 @@ fn time() -> impl Strategy<Value = HostTime> {
     (0..60_u32).prop_map(|third| at(third * 20))
 }
 
-fn some_start() -> impl Strategy<Value = Due> {
+fn some_start() -> impl Strategy<Value = ScheduledStart> {
     (0..HOSTS.len(), 0..COMMANDS.len()).prop_map(|(host, command)| {
         start_of_any_line(HOSTS[host], "0 * * * *", COMMANDS[command], 0)
     })
 }
 
 fn job() -> impl Strategy<Value = JobIdentity> {
-    some_start().prop_map(|due| due.identity.job)
+    some_start().prop_map(|start| start.identity.job)
 }
 
 fn origin() -> impl Strategy<Value = Origin> {
-    some_start().prop_map(|due| due.identity.origin.expect("an origin"))
+    some_start().prop_map(|start| start.identity.origin.expect("an origin"))
 }
 
 prop_compose! {
     fn origins()(
         runner in option::of(some_start()),
         machines in vec((origin(), time(), any::<bool>()), 0..3),
-        due in time(),
+        start in time(),
         other in option::of(job()),
         double_start in option::of((time(), origin(), origin(), any::<bool>())),
         out_of_tries in option::of(time()),
@@ -102,7 +102,7 @@ prop_compose! {
             origins.begin_run(run.identity.origin, &run.identity.job, run.stamp().line);
         }
         for (origin, at, differs) in machines {
-            origins.watch(due, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
+            origins.watch(start, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
         }
         if let Some(job) = other {
             origins.set_skipped_job(job);
@@ -183,26 +183,27 @@ fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], StartDecisions)> {
         }
         let fields = LINES[step.line].unwrap_or("0 * * * *");
         let started = minute + step.clock_ahead;
-        let mut due = start_of_any_line(HOSTS[step.host], fields, COMMANDS[step.command], started);
+        let mut start =
+            start_of_any_line(HOSTS[step.host], fields, COMMANDS[step.command], started);
         if LINES[step.line].is_none() {
-            due = due.moved(Every::Interval(due.period()), due.started);
+            start = start.moved(Every::Interval(start.period()), start.started);
         }
-        due.policy.tries = step.tries;
+        start.policy.tries = step.tries;
         if step.is_manual {
-            due.trigger = Trigger::Terminal;
+            start.trigger = Trigger::Terminal;
         }
 
         let stored = crate::schedule::ScheduleState::of(&key.rows, now(minute));
         let on_arrival = stored.map_or(0, |state| state.job.records.due_times().len());
-        let arrived = key.check_in(&due, Stage::Arriving, minute);
+        let arrived = key.check_in(&start, Stage::Arriving, minute);
         let remembered = [on_arrival, key.state(minute).job.records.due_times().len()];
-        let granted = key.check_in(&arrived.due, Stage::Granted(Token(token)), minute);
+        let granted = key.check_in(&arrived.start, Stage::Granted(Token(token)), minute);
         if let (None, Some(status)) = (&granted.skip_reason, step.status) {
-            key.check_out(&lease(token, 0), status, &granted.due, minute);
+            key.check_out(&lease(token, 0), status, &granted.start, minute);
         }
         let is_overdue = key.state(minute + 30).job.is_overdue();
         let verdict = (
-            granted.due.at,
+            granted.start.due_at,
             arrived.skip_reason,
             granted.skip_reason,
             is_overdue,

@@ -19,7 +19,7 @@ use super::remarks::Mismatch;
 use crate::records::JobIdentity;
 use crate::records::journal::{COMMAND_IDS_MAX, CommandDifference};
 use crate::records::variants::Suspicion;
-use crate::schedule::decision::due::{Due, MINUTE};
+use crate::schedule::decision::due::{MINUTE, ScheduledStart};
 use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
@@ -27,8 +27,8 @@ impl Observer<'_> {
     ///
     /// Returns the mismatch if this start is the one to report it: the first of its due time for
     /// which the difference is certain.
-    pub(super) fn check_for_two_jobs(&mut self, due: &Due) -> Option<Mismatch> {
-        let pair = self.pair(due)?;
+    pub(super) fn check_for_two_jobs(&mut self, start: &ScheduledStart) -> Option<Mismatch> {
+        let pair = self.pair(start)?;
         // A person may run any command under the key.
         if pair.run.is_manual {
             return None;
@@ -37,27 +37,32 @@ impl Observer<'_> {
             return self.record_difference(&pair, other_job, true);
         }
         // The ids ignore dates.
-        if pair.has_one_command() || pair.are_variants() || pair.run.job.id == due.identity.job.id {
+        if pair.has_one_command() || pair.are_variants() || pair.run.job.id == start.identity.job.id
+        {
             return None;
         }
-        let cannot_wait = due.is_rare() && self.is_next_in_a_loop(&pair);
-        self.record_difference(&pair, due.identity.job.clone(), cannot_wait)
+        let cannot_wait = start.is_rare() && self.is_next_in_a_loop(&pair);
+        self.record_difference(&pair, start.identity.job.clone(), cannot_wait)
     }
 
     /// Returns whether the run's host is starting the key again, as a script with a loop does. A
     /// line with `--grace` may start all day long, and its command may be edited meanwhile. For
     /// such a line, only a start right after the run counts.
     fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
-        let due = pair.due;
-        let asks_once = due.policy.grace.is_none() && due.is_on_time();
+        let start = pair.start;
+        let asks_once = start.policy.grace.is_none() && start.is_on_time();
         let follows_run = pair.run.end.is_closed() && self.job.age() < MINUTE;
-        pair.has_one_host() && due.trigger != Trigger::Reboot && (asks_once || follows_run)
+        pair.has_one_host() && start.trigger != Trigger::Reboot && (asks_once || follows_run)
     }
 
     /// Tracks the commands of a start and of the run that serves it, if they are variants. Returns
     /// the suspicion if `may_print` is set and no other start has printed it.
-    pub(super) fn check_for_variants(&mut self, due: &Due, may_print: bool) -> Option<Suspicion> {
-        let pair = self.pair(due)?;
+    pub(super) fn check_for_variants(
+        &mut self,
+        start: &ScheduledStart,
+        may_print: bool,
+    ) -> Option<Suspicion> {
+        let pair = self.pair(start)?;
         if pair.run.is_manual || !pair.are_variants() {
             return None;
         }
@@ -66,15 +71,15 @@ impl Observer<'_> {
             .map(|(start, run)| [run.anonymous, start.anonymous]);
         self.follow_variants(pair.run.due, pair.jobs(), texts);
         if may_print {
-            self.print_suspicion(due)
+            self.print_suspicion(start)
         } else {
             None
         }
     }
 
     /// Looks at a start that is about to run the job after a run for the same due time has failed.
-    pub(super) fn check_for_two_jobs_at_takeover(&mut self, due: &Due) {
-        if let Some(pair) = self.pair(due)
+    pub(super) fn check_for_two_jobs_at_takeover(&mut self, start: &ScheduledStart) {
+        if let Some(pair) = self.pair(start)
             && !pair.run.is_manual
             && let Some(other_job) = self.prove_two_jobs(&pair)
         {
@@ -121,7 +126,7 @@ impl Observer<'_> {
 
     /// Returns the recorded difference, if this pair's two commands continue it.
     fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
-        let (skipped, run) = (&pair.due.identity.job, &pair.run);
+        let (skipped, run) = (&pair.start.identity.job, &pair.run);
         let difference = self.job.records.command_difference()?;
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
@@ -135,12 +140,12 @@ impl Observer<'_> {
 /// Returns whether a start and the run that serves it cannot be versions of one job. `difference` is
 /// what was known before this start.
 fn are_two_jobs(pair: &Pair<'_>, difference: &CommandDifference) -> bool {
-    let Pair { due, run, .. } = pair;
-    let skipped = &due.identity.job;
+    let Pair { start, run, .. } = pair;
+    let skipped = &start.identity.job;
     let other_schema = skipped.schema != run.job.schema;
 
     let same_host = pair.has_one_host();
-    let started_together = due.started.since(run.started) < MINUTE;
+    let started_together = start.started.since(run.started) < MINUTE;
     let two_lines_on_one_host = same_host && started_together && !pair.has_one_program();
 
     // A host has one version at a time, so on a single host a second due time is proof enough.
@@ -219,10 +224,10 @@ mod tests {
     fn two_commands_on_one_host_are_two_jobs_at_once_if_the_next_due_time_is_far() {
         let is_reported = |fields, host, delay: u32, grace| {
             let start = |host, command, minute| {
-                let mut due = start(host, command, minute)
+                let mut start = start(host, command, minute)
                     .moved(start_of_line(host, fields, minute).every, at(minute));
-                due.policy.grace = grace;
-                due
+                start.policy.grace = grace;
+                start
             };
             let mut key = TestKey::default();
             key.run(&start("web-1", "bill north", 60), 0);

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::due::{DAY, Due, default_grace};
+use super::due::{DAY, ScheduledStart, default_grace};
 use super::job::ScheduledJob;
 use crate::lock::millis;
 use crate::records::journal::{DueRecord, WrongClock};
@@ -33,18 +33,18 @@ impl HostClock {
     }
 
     /// Returns the start, adjusted for this verdict.
-    pub(in crate::schedule) fn adjust(self, mut due: Due) -> Due {
+    pub(in crate::schedule) fn adjust(self, mut start: ScheduledStart) -> ScheduledStart {
         match self {
-            Self::Accepted => due,
+            Self::Accepted => start,
             // The start keeps its due time. A nonzero skew marks its records as doubtful.
             Self::Disputed { skew } => {
-                due.admission.skew = skew;
-                due
+                start.admission.skew = skew;
+                start
             }
             // The start gets the due time that it has by the store's clock.
             Self::Wrong { skew, .. } => {
-                let started = due.started.corrected_for(skew);
-                due.moved(due.every.clone(), started.taken_as_host_time())
+                let started = start.started.corrected_for(skew);
+                start.moved(start.every.clone(), started.taken_as_host_time())
             }
         }
     }
@@ -62,16 +62,16 @@ impl ScheduledJob {
     /// clocks.
     pub(in crate::schedule) fn judge_clock(
         &self,
-        due: &Due,
+        start: &ScheduledStart,
         waited: Duration,
     ) -> (HostClock, Option<WrongClock>) {
         let store_time = self.now;
-        let skew = (due.started + waited).ahead_of(store_time);
-        let tolerance = default_grace(due.spacing());
+        let skew = (start.started + waited).ahead_of(store_time);
+        let tolerance = default_grace(start.spacing());
         let is_tolerable = |difference: i64| millis(difference.saturating_abs()) <= tolerance;
 
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
-        if due.is_interval() || is_tolerable(skew) {
+        if start.is_interval() || is_tolerable(skew) {
             // This start confirms the store's clock, so any host that disagreed with the store is
             // wrong.
             let mut refuted = self.records.wrong_clock().cloned();
@@ -84,7 +84,7 @@ impl ScheduledJob {
         // Without an earlier disagreement, the empty entry dates from 1970, so this start is the first.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let has_just_agreed_with_store = |record: &DueRecord| {
-            let is_other_host = record.host != due.host();
+            let is_other_host = record.host != start.host();
             let is_recent = is_tolerable(record.started().ahead_of(store_time));
             is_other_host && record.skew == 0 && is_recent
         };
@@ -97,7 +97,7 @@ impl ScheduledJob {
         // Hosts that start together share the entry of the first.
         let is_first = !is_tolerable(wrong_clock.at.millis_after(store_time));
         if is_first {
-            wrong_clock.host.clone_from(&due.identity.job.host);
+            wrong_clock.host.clone_from(&start.identity.job.host);
             wrong_clock.skew = skew;
             wrong_clock.at = store_time;
         }
@@ -119,8 +119,8 @@ mod tests {
 
     /// Lets a host whose clock is three hours ahead start at a minute of the store's.
     fn arrive_ahead(key: &mut TestKey, host: &str, minute: u32) -> CheckedIn {
-        let due = start(host, "report", minute + 180);
-        key.check_in(&due, Stage::Arriving, minute)
+        let start = start(host, "report", minute + 180);
+        key.check_in(&start, Stage::Arriving, minute)
     }
 
     fn three_hours_ahead(host: &str) -> Option<Mismatch> {
@@ -133,9 +133,9 @@ mod tests {
     #[test]
     fn a_difference_within_the_default_grace_is_accepted() {
         let skew = |store_minute| {
-            let due = start("web-1", "report", 120);
-            let decision = TestKey::default().check_in(&due, Stage::Arriving, store_minute);
-            decision.due.admission.skew
+            let start = start("web-1", "report", 120);
+            let decision = TestKey::default().check_in(&start, Stage::Arriving, store_minute);
+            decision.start.admission.skew
         };
         assert_eq!(skew(105), 0);
         assert_eq!(skew(135), 0);
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn a_host_goes_by_its_own_clock_while_nobody_agrees_with_the_store() {
         let decision = arrive_ahead(&mut TestKey::default(), "fast", 60);
-        assert_eq!(decision.due.at, at(240));
+        assert_eq!(decision.start.due_at, at(240));
         assert_eq!(decision.mismatch(), None);
     }
 
@@ -162,8 +162,8 @@ mod tests {
         let mut key = TestKey::default();
         key.arrive(&start("web-1", "report", 60));
         let decision = arrive_ahead(&mut key, "fast", 60);
-        assert_eq!(decision.due.at, at(60));
-        assert_eq!(decision.due.admission.skew, 0);
+        assert_eq!(decision.start.due_at, at(60));
+        assert_eq!(decision.start.admission.skew, 0);
         assert_eq!(decision.mismatch(), three_hours_ahead("fast"));
     }
 
@@ -173,7 +173,7 @@ mod tests {
         arrive_ahead(&mut key, "fast", 60);
         key.arrive(&start("web-1", "report", 61));
         let decision = arrive_ahead(&mut key, "fast", 120);
-        assert_eq!(decision.due.at, at(120));
+        assert_eq!(decision.start.due_at, at(120));
         assert_eq!(decision.mismatch(), three_hours_ahead("fast"));
     }
 
@@ -183,7 +183,7 @@ mod tests {
         key.arrive(&start("web-1", "report", 60));
         arrive_ahead(&mut key, "fast", 60);
         let second = arrive_ahead(&mut key, "also-fast", 61);
-        assert_eq!(second.due.at, at(60));
+        assert_eq!(second.start.due_at, at(60));
         assert_eq!(second.mismatch(), None);
         assert_eq!(key.state(61).advice().mismatch(), three_hours_ahead("fast"));
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::clock::HostClock;
-use super::due::Due;
+use super::due::ScheduledStart;
 use super::job::ScheduledJob;
 use super::progress::refuses_requests;
 use super::skip_reason::SkipReason;
@@ -18,7 +18,7 @@ const QUEUE_PLACES: u8 = 4;
 #[derive(Clone, Debug, Hash)]
 pub struct CheckIn {
     pub(crate) key: Key,
-    pub(crate) due: Due,
+    pub(crate) start: ScheduledStart,
     /// The time since the start.
     pub(crate) waited: Duration,
     pub(crate) stage: Stage,
@@ -42,7 +42,7 @@ pub(crate) enum Stage {
 #[derive(Debug)]
 pub(in crate::schedule) struct Decision {
     /// The start, with all that is known about it now.
-    pub due: Due,
+    pub start: ScheduledStart,
     /// Why the start need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
     /// Whether the start should check in again later, instead of requesting the lock now.
@@ -74,41 +74,41 @@ pub(in crate::schedule) fn decide(
 
     // Which due time is this start for? That is decided on arrival, and later calls carry the
     // result in `call.due`.
-    let mut due = call.due.clone();
+    let mut start = call.start.clone();
     let mut clock = HostClock::Accepted;
     if call.stage == Stage::Arriving {
-        due = job.choose_zone(due);
+        start = job.choose_zone(start);
         let wrong_clock;
-        (clock, wrong_clock) = job.judge_clock(&due, call.waited);
+        (clock, wrong_clock) = job.judge_clock(&start, call.waited);
         job.records.set_wrong_clock(wrong_clock);
-        due = clock.adjust(due);
+        start = clock.adjust(start);
     }
-    due.admission.last_due = job.last_success_before(&due);
+    start.admission.last_due = job.last_success_before(&start);
 
     // Does the job still have to run? Once the start has the lock, no holder can be in its way.
     let in_the_way: &[Holder] = match call.stage {
         Stage::Granted(_) => &[],
         Stage::Arriving | Stage::Polling | Stage::Refused => holders,
     };
-    let skip_reason = job.skip_reason(&due, in_the_way, call.waited);
+    let skip_reason = job.skip_reason(&start, in_the_way, call.waited);
     // Even a start that skips for now may have to take over from a run that fails.
     let may_be_needed = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
 
     // Should it poll instead of asking for the key? A start by a person may always ask.
     let places_taken = job
         .records
-        .record(&due)
+        .record(&start)
         .map_or(0, DueRecord::queue_places_taken);
     // The first places belong to the preferred hosts.
-    let lets_others_go_first = call.waited < call.due.head_start_of_others();
+    let lets_others_go_first = call.waited < call.start.head_start_of_others();
     let has_queue_place = places_taken < QUEUE_PLACES && !lets_others_go_first;
     let polls = match call.stage {
-        Stage::Arriving => may_be_needed && !has_queue_place && !due.trigger.is_manual(),
+        Stage::Arriving => may_be_needed && !has_queue_place && !start.trigger.is_manual(),
         Stage::Polling => may_be_needed && refuses_requests(holders),
         Stage::Refused | Stage::Granted(_) => false,
     };
     Decision {
-        due,
+        start,
         skip_reason,
         polls,
         takes_queue_place: call.stage == Stage::Arriving && may_be_needed && has_queue_place,

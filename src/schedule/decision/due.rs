@@ -81,14 +81,16 @@ pub(crate) fn is_a_day_after(started: HostTime, earlier: HostTime, period: Durat
     distance(started, earlier) + (period / 2).min(HOUR * 3 / 2) >= DAY
 }
 
-/// One invocation of a scheduled job on one host.
+/// One start of a scheduled job on one host, whether or not it goes on to run the job.
+///
+/// Three hosts with the same crontab entry make three starts for each due time.
 #[derive(Clone, Debug, Hash)]
-pub struct Due {
+pub struct ScheduledStart {
     pub(crate) every: Every,
     /// When dblock was started.
     pub(crate) started: HostTime,
     /// The due time of this start, and its neighbours.
-    pub(crate) at: HostTime,
+    pub(crate) due_at: HostTime,
     pub(in crate::schedule) previous: HostTime,
     pub(crate) next: HostTime,
     /// Whether `--every` names the first of the zones that the scheduler may use.
@@ -103,7 +105,7 @@ pub struct Due {
     pub(crate) end_cause: JobEndCause,
 }
 
-impl Due {
+impl ScheduledStart {
     /// Creates a non-interactive invocation with unlimited tries.
     #[must_use]
     pub fn new(every: Every, started: i64) -> Self {
@@ -112,11 +114,11 @@ impl Due {
 
     /// Like [`Self::new`], for a [`HostTime`].
     pub(crate) fn starting_at(every: Every, started: HostTime) -> Self {
-        let [previous, at, next] = due_times(&every, started);
+        let [previous, due_at, next] = due_times(&every, started);
         Self {
             every,
             started,
-            at,
+            due_at,
             previous,
             next,
             names_zone: false,
@@ -147,15 +149,15 @@ impl Due {
         let read_by =
             |calendar: &Calendar| self.moved(Every::Calendar(calendar.clone()), self.started);
         let proven_due_time = match proven {
-            Some(calendar) if self.zone_candidates.len() > 1 => Some(read_by(calendar).at),
+            Some(calendar) if self.zone_candidates.len() > 1 => Some(read_by(calendar).due_at),
             _ => None,
         };
         let candidates = self.zone_candidates.iter().map(read_by);
         // Among equals the first wins, which is the likeliest zone.
-        let best = candidates.min_by_key(|due| {
-            let is_proven = Some(due.at) == proven_due_time;
-            let is_on_time = due.is_on_time();
-            let is_convincing = due.is_punctual() || (is_proven && is_on_time);
+        let best = candidates.min_by_key(|start| {
+            let is_proven = Some(start.due_at) == proven_due_time;
+            let is_on_time = start.is_on_time();
+            let is_convincing = start.is_punctual() || (is_proven && is_on_time);
             Reverse((is_convincing, is_proven, is_on_time))
         });
         best.unwrap_or(self)
@@ -197,8 +199,8 @@ impl Due {
     pub(in crate::schedule) fn following(&self) -> Self {
         Self {
             started: self.next,
-            previous: self.at,
-            at: self.next,
+            previous: self.due_at,
+            due_at: self.next,
             next: self.every.next_after(self.next),
             ..self.clone()
         }
@@ -209,17 +211,19 @@ impl Due {
         &self,
         end: HostTime,
     ) -> impl Iterator<Item = HostTime> {
-        let all = successors(Some(self.next), |at| Some(self.every.next_after(*at)));
-        all.take_while(move |at| *at <= end)
+        let all = successors(Some(self.next), |due_at| {
+            Some(self.every.next_after(*due_at))
+        });
+        all.take_while(move |due_at| *due_at <= end)
     }
 
     /// Returns this start with its due times recomputed for another schedule or start time.
     pub(in crate::schedule) fn moved(&self, every: Every, started: HostTime) -> Self {
-        let [previous, at, next] = due_times(&every, started);
+        let [previous, due_at, next] = due_times(&every, started);
         Self {
             every,
             started,
-            at,
+            due_at,
             previous,
             next,
             ..self.clone()
@@ -258,17 +262,17 @@ impl Due {
 
     /// Returns the time from this due time to the next.
     pub(crate) fn period(&self) -> Duration {
-        self.next.since(self.at)
+        self.next.since(self.due_at)
     }
 
     /// Returns the time to the nearer neighbour of this due time.
     pub(in crate::schedule) fn spacing(&self) -> Duration {
-        self.period().min(self.at.since(self.previous))
+        self.period().min(self.due_at.since(self.previous))
     }
 
     /// Returns how long after its due time the start came.
     pub(in crate::schedule) fn delay(&self) -> Duration {
-        self.started.since(self.at)
+        self.started.since(self.due_at)
     }
 
     /// Returns how late a start may be.
@@ -285,7 +289,8 @@ impl Due {
             return false;
         };
         // Some schedulers start a job again when the clocks go back and repeat its time.
-        let seconds_set_back = (calendar.offset(self.at) - calendar.offset(self.started)).max(0);
+        let seconds_set_back =
+            (calendar.offset(self.due_at) - calendar.offset(self.started)).max(0);
         let set_back = Duration::from_secs(seconds_set_back.unsigned_abs().into());
         self.delay().saturating_sub(set_back) <= self.grace()
     }
@@ -317,7 +322,7 @@ impl Due {
         let from = if self.trigger == Trigger::Forced {
             self.started
         } else {
-            self.at
+            self.due_at
         };
         match self.policy.latest_start {
             Some(length) => wait.min(
@@ -331,7 +336,7 @@ impl Due {
 
     /// Returns whether `--wait` no longer allows the job to begin, after waiting for `waited`.
     pub(in crate::schedule) fn is_too_late(&self, waited: Duration) -> bool {
-        let delay = (self.started + waited).since(self.at);
+        let delay = (self.started + waited).since(self.due_at);
         self.trigger != Trigger::Forced
             && self
                 .policy
@@ -387,17 +392,17 @@ impl Due {
 
     /// Returns the time after which a run under another line counts for this due time.
     pub(in crate::schedule) fn earliest(&self) -> HostTime {
-        let half_period = self.at.since(self.previous) / 2;
+        let half_period = self.due_at.since(self.previous) / 2;
         let lead = match self.every {
             Every::Interval(_) => half_period,
             Every::Calendar(_) => half_period.min(self.policy.grace.unwrap_or(STAGGER)),
         };
-        self.at - lead
+        self.due_at - lead
     }
 
     /// Returns the time from which a run counts for the next due time instead.
     fn latest(&self) -> HostTime {
-        self.at + self.spacing() / 2
+        self.due_at + self.spacing() / 2
     }
 
     /// Returns a checksum of the crontab fields, or 0 for an interval.
@@ -412,12 +417,12 @@ impl Due {
     pub(crate) fn stamp(&self) -> Stamp {
         let is_trial = self.trigger.is_manual() && self.is_interval();
         let until = if is_trial {
-            self.latest().min(self.at + TRIAL)
+            self.latest().min(self.due_at + TRIAL)
         } else {
             self.latest()
         };
         Stamp {
-            at: self.at,
+            at: self.due_at,
             until,
             line: self.line_checksum(),
         }
@@ -427,11 +432,11 @@ impl Due {
     fn is_reached_by(&self, stamp: Stamp) -> bool {
         // The same line in another time zone is the same job.
         let earliest = if stamp.line == self.line_checksum() {
-            self.at.midpoint(self.previous)
+            self.due_at.midpoint(self.previous)
         } else {
             self.earliest()
         };
-        stamp.at > earliest && self.at < stamp.until
+        stamp.at > earliest && self.due_at < stamp.until
     }
 
     /// Returns whether a stamp is that of this due time.
@@ -474,10 +479,10 @@ mod tests {
 
     #[test]
     fn a_start_belongs_to_the_last_due_time_unless_the_next_is_seconds_away() {
-        assert_eq!(hourly(60).at, at(60));
+        assert_eq!(hourly(60).due_at, at(60));
         let due_time = |seconds_early| {
             let started = at(120) - Duration::from_secs(seconds_early);
-            Due::starting_at(hourly(60).every, started).at
+            ScheduledStart::starting_at(hourly(60).every, started).due_at
         };
         assert_eq!(due_time(59), at(60));
         assert_eq!(due_time(45), at(120));
@@ -506,9 +511,11 @@ mod tests {
         let nightly: Calendar = "0 2 * * *".parse().expect("a calendar");
         let west = TimeZone::fixed(jiff::tz::offset(-3));
         let due_time = |minute| {
-            let start = Due::starting_at(Every::Calendar(nightly.clone()), at(minute));
+            let start = ScheduledStart::starting_at(Every::Calendar(nightly.clone()), at(minute));
             let start = start.in_one_of(&[west.clone(), TimeZone::UTC]);
-            start.in_best_zone(Some(&nightly.or_in(&TimeZone::UTC))).at
+            start
+                .in_best_zone(Some(&nightly.or_in(&TimeZone::UTC)))
+                .due_at
         };
         assert_eq!(due_time(305), at(120));
         assert_eq!(due_time(300), at(300));

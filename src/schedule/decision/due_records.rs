@@ -1,6 +1,6 @@
 //! Which of a job's records belong to the due time of a start.
 
-use super::due::Due;
+use super::due::ScheduledStart;
 use super::job::ScheduledJob;
 use crate::lock::Token;
 use crate::records::journal::DueRecord;
@@ -9,60 +9,63 @@ use crate::records::{JobRecords, Run, TriedDue};
 impl DueRecord {
     /// Returns whether this is the record of a start's due time. A record made early by a host with
     /// a fast clock does not count for a host whose clock is right.
-    fn belongs_to(&self, due: &Due) -> bool {
-        let is_ahead_of_time = self.skew > 0 && due.admission.skew == 0;
-        due.matches(self.stamp) && !is_ahead_of_time
+    fn belongs_to(&self, start: &ScheduledStart) -> bool {
+        let is_ahead_of_time = self.skew > 0 && start.admission.skew == 0;
+        start.matches(self.stamp) && !is_ahead_of_time
     }
 }
 
 impl JobRecords {
     /// Returns the record of a start's due time.
-    pub(in crate::schedule) fn record(&self, due: &Due) -> Option<&DueRecord> {
-        self.position(due).map(|index| &self.due_times()[index])
+    pub(in crate::schedule) fn record(&self, start: &ScheduledStart) -> Option<&DueRecord> {
+        self.position(start).map(|index| &self.due_times()[index])
     }
 
     /// Returns the record of a start's due time, and adds it if this start is the first.
-    pub(in crate::schedule) fn record_or_add(&mut self, due: &Due) -> &mut DueRecord {
-        let index = self.position(due).unwrap_or_else(|| {
-            let (skew, is_manual) = (due.admission.skew, due.trigger.is_manual());
-            let record = DueRecord::new(due.stamp(), due.host(), due.started, skew, is_manual);
+    pub(in crate::schedule) fn record_or_add(&mut self, start: &ScheduledStart) -> &mut DueRecord {
+        let index = self.position(start).unwrap_or_else(|| {
+            let (skew, is_manual) = (start.admission.skew, start.trigger.is_manual());
+            let record =
+                DueRecord::new(start.stamp(), start.host(), start.started, skew, is_manual);
             self.due_times_mut().push(record);
             self.due_times().len() - 1
         });
         &mut self.due_times_mut()[index]
     }
 
-    pub(in crate::schedule) fn position(&self, due: &Due) -> Option<usize> {
-        self.due_times().iter().rposition(|it| it.belongs_to(due))
+    pub(in crate::schedule) fn position(&self, start: &ScheduledStart) -> Option<usize> {
+        self.due_times().iter().rposition(|it| it.belongs_to(start))
     }
 
     /// Returns the last run, if it was for the due time of a start.
-    pub(in crate::schedule) fn run_for(&self, due: &Due) -> Option<Run> {
-        let due_time = self.record(due)?.stamp.at;
+    pub(in crate::schedule) fn run_for(&self, start: &ScheduledStart) -> Option<Run> {
+        let due_time = self.record(start)?.stamp.at;
         self.last_run().filter(|run| run.due == due_time)
     }
 
     /// Returns whether the run with this token, or a later run, is already recorded. A check-in may
     /// be repeated, or arrive late.
-    pub(in crate::schedule) fn has_begun(&self, due: &Due, token: Token) -> bool {
-        self.run_for(due).is_some_and(|run| token <= run.token)
+    pub(in crate::schedule) fn has_begun(&self, start: &ScheduledStart, token: Token) -> bool {
+        self.run_for(start).is_some_and(|run| token <= run.token)
     }
 
     /// Stores a start's grace and UTC offset. Other hosts need both to tell when the job is
     /// overdue.
-    pub(in crate::schedule) fn follow_line_of(&mut self, due: &Due) {
-        let offset = due.calendar().and_then(|it| it.nameless_offset(due.next));
-        self.set_grace_and_offset(due.policy.grace, offset);
+    pub(in crate::schedule) fn follow_line_of(&mut self, start: &ScheduledStart) {
+        let offset = start
+            .calendar()
+            .and_then(|it| it.nameless_offset(start.next));
+        self.set_grace_and_offset(start.policy.grace, offset);
     }
 }
 
 impl ScheduledJob {
     /// Returns the results of the runs for a start's due time, if no later due time has been tried.
-    pub(in crate::schedule) fn tried(&self, due: &Due) -> Option<TriedDue> {
+    pub(in crate::schedule) fn tried(&self, start: &ScheduledStart) -> Option<TriedDue> {
         let tried = self.records.last_tried_due()?;
         // An early run by a host with a fast clock does not count for a host whose clock is right.
-        let counts = !tried.ran_ahead_of_time || due.admission.skew != 0;
-        (counts && due.is_covered_by(tried.stamp, self.now)).then_some(tried)
+        let counts = !tried.ran_ahead_of_time || start.admission.skew != 0;
+        (counts && start.is_covered_by(tried.stamp, self.now)).then_some(tried)
     }
 }
 

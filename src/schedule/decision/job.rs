@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::calendar::Calendar;
-use super::due::{Due, Every};
+use super::due::{Every, ScheduledStart};
 use super::last_success::Schedule;
 use super::preference::is_name_of;
 use crate::lock::rules::Rows;
@@ -106,8 +106,11 @@ impl ScheduledJob {
     }
 
     /// Returns the latest due time before `due` that had a success.
-    pub(in crate::schedule) fn last_success_before(&self, due: &Due) -> Option<HostTime> {
-        let is_earlier = |at: &HostTime| *at < due.at;
+    pub(in crate::schedule) fn last_success_before(
+        &self,
+        start: &ScheduledStart,
+    ) -> Option<HostTime> {
+        let is_earlier = |at: &HostTime| *at < start.due_at;
         let recorded = self.records.last_successful_dues().into_iter().flatten();
         let latest = recorded.filter(is_earlier).max();
         latest.or_else(|| self.estimated_last_due().filter(is_earlier))

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::due::Due;
+use super::due::ScheduledStart;
 use crate::lock::{Key, Now, Row};
 use crate::records::ScheduleRow;
 pub use crate::records::note_end;
@@ -58,9 +58,9 @@ impl Row {
 }
 
 /// Returns the row of a job that has been started or declared for the first time.
-pub(in crate::schedule) fn first_row(key: &Key, due: &Due, now: Now) -> ScheduleRow {
+pub(in crate::schedule) fn first_row(key: &Key, start: &ScheduledStart, now: Now) -> ScheduleRow {
     let mut row = ScheduleRow::before_any_run(key, now);
-    row.set_times(due.period(), due.cron_expression());
+    row.set_times(start.period(), start.cron_expression());
     row
 }
 

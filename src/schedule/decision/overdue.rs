@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::calendar::Calendar;
-use super::due::{Due, MINUTE, default_grace};
+use super::due::{MINUTE, ScheduledStart, default_grace};
 use super::job::ScheduledJob;
 use crate::lock::{Holder, to_millis};
 use crate::system::moment::{Clock, Moment, StoreTime};
@@ -104,18 +104,18 @@ impl ScheduledJob {
             return self.due_time_of_first_start(calendar);
         }
         let first_due = calendar.next(self.since());
-        let first = Due::starting_at(self.every(), first_due.taken_as_host_time());
+        let first = ScheduledStart::starting_at(self.every(), first_due.taken_as_host_time());
         // A host with a fast clock may finish before the job is due by the store's.
         let tried = self.records.last_tried_due();
         // Once another run has ended, only the due time of the last success shows such an early finish.
         let was_last_success = self
             .records
             .last_successful_dues()
-            .contains(&Some(first.at))
+            .contains(&Some(first.due_at))
             && first_due.since(self.since()) <= default_grace(first.spacing());
         let is_done =
             was_last_success || tried.is_some_and(|it| it.is_settled && first.matches(it.stamp));
-        let due_at = if is_done { first.next } else { first.at };
+        let due_at = if is_done { first.next } else { first.due_at };
         due_at.taken_as_store_time()
     }
 

@@ -59,11 +59,11 @@ pub(crate) fn is_name_of(name: &str, host: &str) -> bool {
 mod tests {
     use super::*;
     use crate::schedule::fixtures::{TestKey, hourly, start_of_line};
-    use crate::schedule::{Due, Trigger};
+    use crate::schedule::{ScheduledStart, Trigger};
 
-    fn seconds(mut due: Due, list: &str, host: &str) -> f64 {
-        due.policy.preference = Preference::of(list, host);
-        due.head_start_of_others().as_secs_f64()
+    fn seconds(mut start: ScheduledStart, list: &str, host: &str) -> f64 {
+        start.policy.preference = Preference::of(list, host);
+        start.head_start_of_others().as_secs_f64()
     }
 
     #[test]
@@ -88,7 +88,7 @@ mod tests {
         hurried.policy.latest_start = Some(Duration::from_secs(16));
         manual.trigger = Trigger::Terminal;
         assert_eq!(
-            [strict, hurried, manual].map(|due| seconds(due, "a", "b")),
+            [strict, hurried, manual].map(|start| seconds(start, "a", "b")),
             [2.0, 6.0, 0.0]
         );
     }
@@ -99,7 +99,7 @@ mod tests {
         short_wait.policy.latest_start = Some(Duration::from_secs(2));
         late_start.policy.latest_start = Some(Duration::from_secs(305));
         assert_eq!(
-            [short_wait, late_start].map(|due| seconds(due, "a", "b")),
+            [short_wait, late_start].map(|start| seconds(start, "a", "b")),
             [0.0, 0.0]
         );
     }

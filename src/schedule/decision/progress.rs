@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::due::{DAY, Due, MINUTE};
+use super::due::{DAY, MINUTE, ScheduledStart};
 use super::job::ScheduledJob;
 use crate::lock::{Holder, Kind, State, Terms};
 use crate::records::JobIdentity;
@@ -12,27 +12,34 @@ use crate::records::JobIdentity;
 impl ScheduledJob {
     /// Returns whether a lease, in any state, belongs to a run of this job. The lease's command is
     /// compared with the last run's, and with the command of `start` if given.
-    pub(in crate::schedule) fn is_lease_of_job(&self, row: &Holder, start: Option<&Due>) -> bool {
+    pub(in crate::schedule) fn is_lease_of_job(
+        &self,
+        row: &Holder,
+        start: Option<&ScheduledStart>,
+    ) -> bool {
         let last_run = self.records.last_run();
         // A run records its beginning only after the grant, and not at all without `--every`.
         let has_command_of = |job: &JobIdentity| job.is_command_of(&row.claimant);
         // Versions before 0.2.1 record no beginning, so any of their runs may be the job's.
         let may_be_job = row.grant.owner.predates_grace()
             || last_run.is_some_and(|run| run.token == row.grant.token || has_command_of(&run.job))
-            || start.is_some_and(|due| has_command_of(&due.identity.job));
+            || start.is_some_and(|start| has_command_of(&start.identity.job));
         row.kind == Kind::Run && !row.is_shared() && may_be_job
     }
 
     /// Returns whether a lease of the job, in whatever state, was granted for the due time of a start.
     pub(in crate::schedule) fn is_lease_for(
         &self,
-        due: &Due,
+        start: &ScheduledStart,
         row: &Holder,
         waited: Duration,
     ) -> bool {
         // A run that started well before this due time may be a late run for the previous one.
-        let is_recent = due.is_interval() || row.held < waited + due.delay() + due.period() / 10;
-        is_recent && due.is_within_reach(row.held, waited) && self.is_lease_of_job(row, Some(due))
+        let is_recent =
+            start.is_interval() || row.held < waited + start.delay() + start.period() / 10;
+        is_recent
+            && start.is_within_reach(row.held, waited)
+            && self.is_lease_of_job(row, Some(start))
     }
 
     /// Returns whether a run of the job is not [stuck](is_too_long). Before the first success, nothing
@@ -60,7 +67,7 @@ impl ScheduledJob {
     }
 }
 
-impl Due {
+impl ScheduledStart {
     /// Returns whether a lease is recent enough to belong to a run for this due time. The start then
     /// stands by, but cannot skip the job: the lease may be another command's.
     pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {

@@ -1,6 +1,6 @@
 //! Whether another start has already begun the job for a due time, and whether that run was interrupted.
 
-use super::due::Due;
+use super::due::ScheduledStart;
 use super::job::ScheduledJob;
 use crate::lock::Holder;
 use crate::records::journal::{DueRecord, Missed};
@@ -21,18 +21,18 @@ impl ScheduledJob {
     /// Returns another start's interrupted run for the same due time.
     pub(in crate::schedule) fn interrupted_run_for(
         &self,
-        due: &Due,
+        start: &ScheduledStart,
         holders: &[Holder],
     ) -> Option<Run> {
-        self.last_run_of_others(due)
+        self.last_run_of_others(start)
             .and(self.interrupted_run(holders))
     }
 
     /// Counts the runs for this due time that are interrupted or in progress, except the start's own.
-    pub(in crate::schedule) fn runs_without_result(&self, due: &Due) -> u16 {
-        let record = self.records.record(due);
+    pub(in crate::schedule) fn runs_without_result(&self, start: &ScheduledStart) -> u16 {
+        let record = self.records.record(start);
         let earlier = record.map_or(0, DueRecord::earlier_interruptions);
-        let last = self.last_run_of_others(due);
+        let last = self.last_run_of_others(start);
         earlier.saturating_add(last.is_some_and(|run| !run.end.is_closed()).into())
     }
 
@@ -57,19 +57,19 @@ impl ScheduledJob {
     }
 
     /// Returns the host on which another start has begun the job for this due time, if one has.
-    pub(in crate::schedule) fn earlier_run(&self, due: &Due) -> Option<String> {
+    pub(in crate::schedule) fn earlier_run(&self, start: &ScheduledStart) -> Option<String> {
         let mut begun = self.records.only_runs().iter();
-        if let Some(run) = begun.rfind(|run| due.is_covered_by(run.stamp, self.now)) {
-            return (run.start != due.identity.id).then(|| run.host.clone());
+        if let Some(run) = begun.rfind(|run| start.is_covered_by(run.stamp, self.now)) {
+            return (run.start != start.identity.id).then(|| run.host.clone());
         }
         // The run may have come from a line without `--at-most-once`.
-        if let Some(run) = self.last_run_of_others(due).filter(|run| run.had_job) {
+        if let Some(run) = self.last_run_of_others(start).filter(|run| run.had_job) {
             return Some(run.job.host);
         }
-        let record = self.records.record(due);
-        let has_failed = self.tried(due).is_some_and(|tried| tried.failures > 0);
+        let record = self.records.record(start);
+        let has_failed = self.tried(start).is_some_and(|tried| tried.failures > 0);
         let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
-        let was_early = self.records.was_begun_ahead_of_time(due.at);
+        let was_early = self.records.was_begun_ahead_of_time(start.due_at);
         (has_failed || was_interrupted || was_early).then(|| "another host".to_owned())
     }
 
@@ -78,8 +78,8 @@ impl ScheduledJob {
     pub(crate) fn host_of_only_run(&self) -> Option<&str> {
         let run = self.records.only_runs().last()?;
         let latest = self.calendar.as_ref()?.last(self.now);
-        let due = Due::starting_at(self.every(), latest.taken_as_host_time());
-        (due.matches(run.stamp) && !self.has_recorded_success(&due)).then_some(&run.host)
+        let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
+        (start.matches(run.stamp) && !self.has_recorded_success(&start)).then_some(&run.host)
     }
 
     /// Like [`Self::host_of_only_run`], for the due times of a gap.
@@ -92,8 +92,8 @@ impl ScheduledJob {
 
     /// Returns the last run for a due time, except the start's own run, which a repeated check-in would
     /// find.
-    fn last_run_of_others(&self, due: &Due) -> Option<Run> {
-        let is_own = |run: &Run| run.started == due.started && run.job == due.identity.job;
-        self.records.run_for(due).filter(|run| !is_own(run))
+    fn last_run_of_others(&self, start: &ScheduledStart) -> Option<Run> {
+        let is_own = |run: &Run| run.started == start.started && run.job == start.identity.job;
+        self.records.run_for(start).filter(|run| !is_own(run))
     }
 }

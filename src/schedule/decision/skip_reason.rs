@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::due::{Due, Every, TRIAL};
+use super::due::{Every, ScheduledStart, TRIAL};
 use super::job::ScheduledJob;
 use super::progress::{refuses_requests, renewing_run};
 use super::start::Trigger;
@@ -68,51 +68,61 @@ impl ScheduledJob {
     /// to run. `rows` are the rows that prevent a grant.
     pub(crate) fn skip_reason(
         &self,
-        due: &Due,
+        start: &ScheduledStart,
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        self.resolved(due, waited)
-            .or_else(|| self.success(due, rows, waited))
-            .or_else(|| self.out_of_tries(due, rows))
-            .or_else(|| self.skip_for_renewing_run(due, rows, waited))
-            .or_else(|| self.forbidden_start(due, rows, waited))
+        self.resolved(start, waited)
+            .or_else(|| self.success(start, rows, waited))
+            .or_else(|| self.out_of_tries(start, rows))
+            .or_else(|| self.skip_for_renewing_run(start, rows, waited))
+            .or_else(|| self.forbidden_start(start, rows, waited))
     }
 
-    fn resolved(&self, due: &Due, waited: Duration) -> Option<SkipReason> {
+    fn resolved(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
         let resolution = self.records.resolution.as_ref()?;
         // With an interval, a start that has been waiting may have any due time.
-        let was_waiting = due.is_interval() && self.now.since(resolution.at) < waited;
+        let was_waiting = start.is_interval() && self.now.since(resolution.at) < waited;
         let by = resolution.by.clone();
-        (was_waiting || self.has_recorded_success(due)).then_some(SkipReason::Resolved { by })
+        (was_waiting || self.has_recorded_success(start)).then_some(SkipReason::Resolved { by })
     }
 
     /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the start
     /// waits as usual: the holder may yet succeed, and a start that gives up must name the holder.
-    fn forbidden_start(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
+    fn forbidden_start(
+        &self,
+        start: &ScheduledStart,
+        rows: &[Holder],
+        waited: Duration,
+    ) -> Option<SkipReason> {
         if refuses_requests(rows) {
             return None;
         }
-        if due.policy.at_most_once
-            && due.trigger != Trigger::Forced
-            && let Some(host) = self.earlier_run(due)
+        if start.policy.at_most_once
+            && start.trigger != Trigger::Forced
+            && let Some(host) = self.earlier_run(start)
         {
             return Some(SkipReason::AlreadyStarted { host });
         }
-        due.is_too_late(waited).then_some(SkipReason::TooLate)
+        start.is_too_late(waited).then_some(SkipReason::TooLate)
     }
 
     /// Finds a success that counts for this start. For an interval, only a `done` row can show one.
-    fn success(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
+    fn success(
+        &self,
+        start: &ScheduledStart,
+        rows: &[Holder],
+        waited: Duration,
+    ) -> Option<SkipReason> {
         let mut done_rows = rows.iter().filter(|row| row.state == State::Done);
-        let done_row = done_rows.find(|row| self.done_row_covers(due, row, waited));
-        let next_in = match due.every {
+        let done_row = done_rows.find(|row| self.done_row_covers(start, row, waited));
+        let next_in = match start.every {
             Every::Interval(_) => done_row?.remaining,
             Every::Calendar(_) => {
-                if done_row.is_none() && !self.has_recorded_success(due) {
+                if done_row.is_none() && !self.has_recorded_success(start) {
                     return None;
                 }
-                due.remaining().saturating_sub(waited)
+                start.remaining().saturating_sub(waited)
             }
         };
         let (host, ago) = match (self.last_host(), done_row) {
@@ -123,14 +133,17 @@ impl ScheduledJob {
         Some(SkipReason::Done { host, ago, next_in })
     }
 
-    pub(super) fn has_recorded_success(&self, due: &Due) -> bool {
-        self.tried(due).is_some_and(|tried| tried.is_settled)
-            || self.records.record(due).is_some_and(DueRecord::is_settled)
+    pub(super) fn has_recorded_success(&self, start: &ScheduledStart) -> bool {
+        self.tried(start).is_some_and(|tried| tried.is_settled)
+            || self
+                .records
+                .record(start)
+                .is_some_and(DueRecord::is_settled)
     }
 
     /// Returns whether a `done` row covers a start. Version 0.1 reads and writes only these rows.
-    fn done_row_covers(&self, due: &Due, row: &Holder, waited: Duration) -> bool {
-        match due.every {
+    fn done_row_covers(&self, start: &ScheduledStart, row: &Holder, waited: Duration) -> bool {
+        match start.every {
             Every::Interval(length) => {
                 // The age derived from `remaining` survives a reboot, and `held` survives a change of the
                 // interval.
@@ -138,7 +151,7 @@ impl ScheduledJob {
                 let age_at_start = age.saturating_sub(waited);
                 // A person who tries the job out must not cancel the scheduler's next run.
                 let was_trial =
-                    self.records.was_manual(row.grant.token) && !due.trigger.is_manual();
+                    self.records.was_manual(row.grant.token) && !start.trigger.is_manual();
                 let counts_for = if was_trial {
                     TRIAL.min(length / 2)
                 } else {
@@ -148,23 +161,24 @@ impl ScheduledJob {
             }
             // If the run has recorded its end, its due time is known, and the row's age is only a guess.
             Every::Calendar(_) => {
-                let earliest = due.earliest().taken_as_store_time();
+                let earliest = start.earliest().taken_as_store_time();
                 row.grant.token != self.records.last_ended() && row.grant_time() > Some(earliest)
             }
         }
     }
 
-    fn out_of_tries(&self, due: &Due, rows: &[Holder]) -> Option<SkipReason> {
-        if due.trigger.is_manual() {
+    fn out_of_tries(&self, start: &ScheduledStart, rows: &[Holder]) -> Option<SkipReason> {
+        if start.trigger.is_manual() {
             return None;
         }
-        let tries = due.policy.tries?;
-        let unsettled = self.tried(due).filter(|tried| !tried.is_settled);
+        let tries = start.policy.tries?;
+        let unsettled = self.tried(start).filter(|tried| !tried.is_settled);
         let failures = unsettled.map_or(0, |tried| tried.failures);
         // A run without a result was interrupted, unless it still has its lease.
-        let is_running = |row: &Holder| row.state.is_live() && self.is_lease_of_job(row, Some(due));
+        let is_running =
+            |row: &Holder| row.state.is_live() && self.is_lease_of_job(row, Some(start));
         let interruptions = self
-            .runs_without_result(due)
+            .runs_without_result(start)
             .saturating_sub(rows.iter().any(is_running).into());
         // The first interruption uses up no try, because it need not be the job's fault.
         let used = failures.saturating_add(interruptions.saturating_sub(1));
@@ -180,12 +194,12 @@ impl ScheduledJob {
     /// skip.
     fn skip_for_renewing_run(
         &self,
-        due: &Due,
+        start: &ScheduledStart,
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        let run = renewing_run(rows).filter(|run| self.is_lease_of_job(run, Some(due)))?;
-        if self.is_lease_for(due, run, waited) {
+        let run = renewing_run(rows).filter(|run| self.is_lease_of_job(run, Some(start)))?;
+        if self.is_lease_for(start, run, waited) {
             Some(SkipReason::Running)
         } else if self.takes_usual_time(run) {
             Some(SkipReason::Overrun)
@@ -209,9 +223,9 @@ mod tests {
         key.state(0).job
     }
 
-    fn with_tries(mut due: Due, tries: u16) -> Due {
-        due.policy.tries = Some(tries);
-        due
+    fn with_tries(mut start: ScheduledStart, tries: u16) -> ScheduledStart {
+        start.policy.tries = Some(tries);
+        start
     }
 
     #[test]
@@ -230,24 +244,24 @@ mod tests {
     #[test]
     fn failures_use_up_the_tries_of_the_scheduler_but_not_of_a_person() {
         let mut key = TestKey::default();
-        let mut due = with_tries(hourly(60), 2);
-        key.run(&due, 3);
-        assert_eq!(key.arrive(&due).skip_reason, None);
-        key.run(&due, 3);
+        let mut start = with_tries(hourly(60), 2);
+        key.run(&start, 3);
+        assert_eq!(key.arrive(&start).skip_reason, None);
+        key.run(&start, 3);
         assert_eq!(
-            key.arrive(&due).skip_reason,
+            key.arrive(&start).skip_reason,
             Some(SkipReason::OutOfTries(2))
         );
-        due.trigger = Trigger::Terminal;
-        assert_eq!(key.arrive(&due).skip_reason, None);
+        start.trigger = Trigger::Terminal;
+        assert_eq!(key.arrive(&start).skip_reason, None);
     }
 
     #[test]
     fn the_first_interruption_uses_up_no_try() {
         let mut key = TestKey::default();
         let mut begin = |host, token| {
-            let due = with_tries(start(host, "report", 60), 1);
-            key.check_in(&due, Stage::Granted(Token(token)), 60)
+            let start = with_tries(start(host, "report", 60), 1);
+            key.check_in(&start, Stage::Granted(Token(token)), 60)
                 .skip_reason
         };
         assert_eq!(begin("web-1", 1), None);

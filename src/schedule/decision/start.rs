@@ -1,4 +1,4 @@
-//! The parts of a [`Due`](super::due::Due), in the order in which a start learns them.
+//! The parts of a [`ScheduledStart`](super::due::ScheduledStart), in the order in which a start learns them.
 
 use std::time::Duration;
 

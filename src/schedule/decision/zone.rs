@@ -6,28 +6,28 @@
 //! neither kind of cron raises a false alarm.
 
 use super::calendar::Calendar;
-use super::due::{Due, NEAR};
+use super::due::{NEAR, ScheduledStart};
 use super::job::ScheduledJob;
 use crate::records::journal::DueRecord;
 
 impl ScheduledJob {
-    pub(in crate::schedule) fn choose_zone(&self, due: Due) -> Due {
+    pub(in crate::schedule) fn choose_zone(&self, start: ScheduledStart) -> ScheduledStart {
         let proven = self.proven_calendar();
-        let Some(named) = due.in_named_zone() else {
-            return due.in_best_zone(proven);
+        let Some(named) = start.in_named_zone() else {
+            return start.in_best_zone(proven);
         };
         // A calendar that was only declared, with no recorded start, proves nothing about the zone.
         let proven = proven.filter(|_| !self.records.due_times().is_empty());
         let has_fitted = proven.is_some_and(|stored| is_read_by(&named, stored));
-        let Some(unnamed) = due.in_unnamed_zone() else {
+        let Some(unnamed) = start.in_unnamed_zone() else {
             let fits = named.is_on_time() || has_fitted;
             return if fits {
                 named
             } else {
-                due.in_best_zone(proven)
+                start.in_best_zone(proven)
             };
         };
-        let takes_named = match self.is_cron_tz_obeyed(&due) {
+        let takes_named = match self.is_cron_tz_obeyed(&start) {
             // A line that starts every hour is near a due time once a day in any zone.
             Some(true) => named.is_on_time() || has_fitted,
             Some(false) => false,
@@ -40,22 +40,22 @@ impl ScheduledJob {
 
     /// Returns whether cron obeys `CRON_TZ`, if known. Earlier versions do not record that, so it is also
     /// derived from the recorded starts.
-    fn is_cron_tz_obeyed(&self, due: &Due) -> Option<bool> {
+    fn is_cron_tz_obeyed(&self, start: &ScheduledStart) -> Option<bool> {
         let is_near = |record: &&DueRecord| record.started().since(record.stamp.at) < NEAR;
         let mut near_starts = self.records.due_times().iter().rev().filter(is_near);
         let shown_by =
-            |record: &DueRecord| shown_by(&due.moved(due.every.clone(), record.started()));
+            |record: &DueRecord| shown_by(&start.moved(start.every.clone(), record.started()));
         self.records
             .is_cron_tz_obeyed()
             .or_else(|| near_starts.find_map(shown_by))
     }
 
     /// Records what a start shows about its scheduler, once its zone has been chosen.
-    pub(in crate::schedule) fn note_zone(&mut self, due: &Due) {
-        if !due.trigger.is_manual()
-            && due.is_near_due_time()
-            && due.admission.skew == 0
-            && let Some(is_obeyed) = shown_by(due)
+    pub(in crate::schedule) fn note_zone(&mut self, start: &ScheduledStart) {
+        if !start.trigger.is_manual()
+            && start.is_near_due_time()
+            && start.admission.skew == 0
+            && let Some(is_obeyed) = shown_by(start)
         {
             self.records.set_cron_tz_obeyed(is_obeyed);
         }
@@ -64,13 +64,13 @@ impl ScheduledJob {
     /// Returns whether the stored calendar must switch to the named zone: the start fits that zone,
     /// but the same fields are stored in another. Otherwise the stored zone would keep getting the
     /// run whenever its due times come first.
-    pub(in crate::schedule) fn has_to_adopt_named_zone(&self, due: &Due) -> bool {
-        let (Some(named), Some(stored)) = (due.in_named_zone(), &self.calendar) else {
+    pub(in crate::schedule) fn has_to_adopt_named_zone(&self, start: &ScheduledStart) -> bool {
+        let (Some(named), Some(stored)) = (start.in_named_zone(), &self.calendar) else {
             return false;
         };
         let has_same_fields = named.calendar().map(Calendar::fields) == Some(stored.fields());
-        let is_chosen = named.at == due.at && named.next == due.next;
-        !due.trigger.is_manual()
+        let is_chosen = named.due_at == start.due_at && named.next == start.next;
+        !start.trigger.is_manual()
             && is_chosen
             && named.is_on_time()
             && has_same_fields
@@ -96,14 +96,14 @@ impl ScheduledJob {
 
 /// Returns whether the scheduler obeys `CRON_TZ`. Returns `None` if the start is near a due time in both
 /// zones, or in neither.
-fn shown_by(due: &Due) -> Option<bool> {
-    let fits_named = due.in_named_zone()?.is_near_due_time();
-    (fits_named != due.in_unnamed_zone().is_some()).then_some(fits_named)
+fn shown_by(start: &ScheduledStart) -> Option<bool> {
+    let fits_named = start.in_named_zone()?.is_near_due_time();
+    (fits_named != start.in_unnamed_zone().is_some()).then_some(fits_named)
 }
 
 /// Returns whether a calendar has the due time of a start.
-fn is_read_by(due: &Due, calendar: &Calendar) -> bool {
-    calendar.last(due.at) == due.at
+fn is_read_by(start: &ScheduledStart, calendar: &Calendar) -> bool {
+    calendar.last(start.due_at) == start.due_at
 }
 
 #[cfg(test)]
@@ -113,7 +113,7 @@ mod tests {
     use jiff::tz::TimeZone;
 
     use crate::schedule::fixtures::{TestKey, at};
-    use crate::schedule::{Calendar, Due, Every, named_zone};
+    use crate::schedule::{Calendar, Every, ScheduledStart, named_zone};
     use crate::system::moment::HostTime;
 
     /// Starts a line for 02:00 in New York on a host in UTC. Returns the hours at which it runs.
@@ -125,16 +125,16 @@ mod tests {
         ];
         let has_run = |hour: &u32| {
             let every = Every::Calendar("0 2 * * *".parse().expect("a calendar"));
-            let mut due = Due::starting_at(every, at(hour * 60));
-            due.names_zone = true;
-            due.policy.grace = grace;
-            let due = due.in_one_of(&zones);
-            let has_to_run = key.arrive(&due).skip_reason.is_none();
+            let mut start = ScheduledStart::starting_at(every, at(hour * 60));
+            start.names_zone = true;
+            start.policy.grace = grace;
+            let start = start.in_one_of(&zones);
+            let has_to_run = key.arrive(&start).skip_reason.is_none();
             if has_to_run {
-                key.run(&due, 0);
+                key.run(&start, 0);
             }
             assert!(
-                key.arrive(&due).skip_reason.is_some(),
+                key.arrive(&start).skip_reason.is_some(),
                 "the next host at {hour}"
             );
             has_to_run
@@ -176,12 +176,14 @@ mod tests {
                         key.rows.is_empty() || !key.state(minute - 1).job.is_overdue(),
                         "{case}"
                     );
-                    let mut due =
-                        Due::starting_at(Every::Calendar(calendar.clone()), started + sleep);
-                    due.names_zone = true;
-                    let answer = key.arrive(&due.in_one_of(&zones));
+                    let mut start = ScheduledStart::starting_at(
+                        Every::Calendar(calendar.clone()),
+                        started + sleep,
+                    );
+                    start.names_zone = true;
+                    let answer = key.arrive(&start.in_one_of(&zones));
                     assert_eq!(answer.skip_reason, None, "{case}");
-                    key.run(&answer.due, 0);
+                    key.run(&answer.start, 0);
                     assert_eq!(key.state(minute).missed(), None, "{case}");
                 }
             }

@@ -93,7 +93,7 @@ fn leftovers_are_awaited_killed_or_left() {
     assert_eq!(effects(machine.step(extended(4000), at(4001))), []);
     assert_eq!(machine.wake_at(), Some(at(5100)));
     let actions = machine.step(Event::Timer, at(5100));
-    assert_eq!(actions, [Action::Name(Naming::Leftovers)]);
+    assert_eq!(actions, [Action::ReportSurvivors(Survivors::Leftovers)]);
     assert_eq!(machine.step(Event::JobGone, at(6000)), [FAILED]);
 
     let mut machine = running_with(Leftovers::Kill);
@@ -148,7 +148,7 @@ fn unkillable_processes_are_reported_and_keep_the_lock() {
     let mut sent = 0;
     for now in (4000..60_000).step_by(50) {
         for action in machine.step(Event::Timer, at(now)) {
-            named += usize::from(action == Action::Name(Naming::Unkillable));
+            named += usize::from(action == Action::ReportSurvivors(Survivors::Unkillable));
             assert!(!matches!(action, Action::Release(_) | Action::Finish(_)));
             if action == Action::Renew {
                 sent = now;

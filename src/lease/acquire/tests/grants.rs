@@ -108,8 +108,8 @@ fn checked_in(step: Step) -> Reply {
 
 #[test]
 fn a_success_that_counted_when_the_wait_began_still_counts() {
-    let due = Due::new(crate::schedule::Every::Interval(60 * SECOND), 0);
-    let wanted = wanted(WaitLimit::None).scheduled(due);
+    let start = ScheduledStart::new(crate::schedule::Every::Interval(60 * SECOND), 0);
+    let wanted = wanted(WaitLimit::None).scheduled(start);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     request(machine.answer(at(0), checked_in(first), at(0)));
     machine.answer(at(0), busy(30 * SECOND), at(0));
@@ -129,8 +129,8 @@ fn a_success_that_counted_when_the_wait_began_still_counts() {
 
 #[test]
 fn a_pause_does_not_make_an_old_success_count() {
-    let due = Due::new(crate::schedule::Every::Interval(60 * SECOND), 0);
-    let wanted = wanted(WaitLimit::None).scheduled(due);
+    let start = ScheduledStart::new(crate::schedule::Every::Interval(60 * SECOND), 0);
+    let wanted = wanted(WaitLimit::None).scheduled(start);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     request(machine.answer(at(0), checked_in(first), at(0)));
     let mut done = beside(State::Done, 0, 1);

@@ -7,7 +7,7 @@ mod waiting;
 
 use super::*;
 use crate::lock::{Claimant, Key, Kind, State, Terms, Token, Ttl};
-use crate::schedule::Due;
+use crate::schedule::ScheduledStart;
 use crate::store::{Turn, Waited};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -17,7 +17,7 @@ fn wanted(wait_limit: WaitLimit) -> Wanted {
         key: Key::new("k").expect("a key"),
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
         terms: Terms::default(),
-        due: None,
+        scheduled_start: None,
         condition: None,
         outers: Vec::new(),
         slot: None,

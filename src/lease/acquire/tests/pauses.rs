@@ -14,7 +14,7 @@ fn deadlock() -> StoreError {
 /// Returns a scheduled start whose first check-in is in flight.
 fn scheduled_start() -> Acquisition {
     let wanted = Wanted {
-        due: Some(Due::new(Every::Interval(60 * SECOND), 0)),
+        scheduled_start: Some(ScheduledStart::new(Every::Interval(60 * SECOND), 0)),
         ..wanted(WaitLimit::For(30 * SECOND))
     };
     Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0)).0
