@@ -162,15 +162,19 @@ impl Snapshot {
 
     /// Returns whether all cells are as the changes expect.
     pub(crate) fn fits(&self, changes: &[CellChange]) -> bool {
-        let version = |name| self.cell(name).map(|cell| cell.version);
-        changes.iter().all(|one| version(&one.name) == one.expected)
+        changes.iter().all(|change| {
+            let version = self.cell(&change.name).map(|cell| cell.version);
+            version == change.expected
+        })
     }
 
     /// Returns the cell of the waiter directly ahead of this one.
     pub(crate) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
         let own = self.cell(&Name::Waiter(waiter.clone()))?;
-        let ahead = |cell: &&Cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own.mark;
-        self.cells.iter().filter(ahead).max_by_key(|cell| cell.mark)
+        self.cells
+            .iter()
+            .filter(|cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own.mark)
+            .max_by_key(|cell| cell.mark)
     }
 }
 
@@ -209,13 +213,18 @@ impl CellChange {
         let timer = Some(Countdown::default());
         let (text, mark, made_at, renewed_at, timer) = match &self.to {
             Mutation::Granted(text) | Mutation::New(text) => (text, version, now, now, timer),
-            Mutation::Renewed(text) => (text, old?.mark, old?.made_at, now, timer),
+            Mutation::Renewed(text) => {
+                let old = old?;
+                (text, old.mark, old.made_at, now, timer)
+            }
             Mutation::Rewritten(text) => {
-                (text, old?.mark, old?.made_at, old?.renewed_at, old?.timer)
+                let old = old?;
+                (text, old.mark, old.made_at, old.renewed_at, old.timer)
             }
             Mutation::Restored(text, mark, made_at) => (text, *mark, *made_at, now, timer),
             Mutation::Removed => return None,
         };
+
         Some(Cell {
             name: self.name.clone(),
             text: text.clone(),

@@ -72,17 +72,21 @@ impl<C: KvBackend> Quorum<C> {
     ) -> Vec<Result<T>> {
         let call = &call;
         thread::scope(|scope| {
-            let servers = self.servers.iter_mut().enumerate();
-            let calls = servers.map(|(number, server)| {
-                let thread = thread::Builder::new().name("server".into());
-                thread.spawn_scoped(scope, move || call(number, server))
-            });
-            let calls: Vec<_> = calls.collect();
-            let answers = calls.into_iter().map(|call| match call {
-                Ok(call) => call.join().unwrap_or_else(|panic| resume_unwind(panic)),
-                Err(error) => Err(Transient(format!("cannot start a thread: {error}"))),
-            });
-            answers.collect()
+            let mut threads = Vec::new();
+            for (number, server) in self.servers.iter_mut().enumerate() {
+                let spawned = thread::Builder::new()
+                    .name("server".into())
+                    .spawn_scoped(scope, move || call(number, server));
+                threads.push(spawned);
+            }
+
+            threads
+                .into_iter()
+                .map(|spawned| match spawned {
+                    Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                    Err(error) => Err(Transient(format!("cannot start a thread: {error}"))),
+                })
+                .collect()
         })
     }
 
@@ -103,18 +107,26 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Returns the answers if a majority has answered.
     fn agreed<T>(&self, answers: Vec<Result<T>>) -> Result<Vec<T>> {
-        let errors = || answers.iter().filter_map(|answer| answer.as_ref().err());
+        let errors: Vec<&StoreError> = answers
+            .iter()
+            .filter_map(|answer| answer.as_ref().err())
+            .collect();
         let all = answers.len();
-        let failed = errors().count();
+        let failed = errors.len();
+
         // A permanent error is the most informative.
-        let worst = errors().min_by_key(|error| error.is_retryable());
-        let worst = match worst {
+        let worst = match errors.iter().min_by_key(|error| error.is_retryable()) {
             Some(worst) if all - failed < self.needed() => worst,
             _ => return Ok(answers.into_iter().flatten().collect()),
         };
+
         let text = format!("{failed} of {all} servers have failed: {worst}");
+        let may_have_taken_effect =
+            failed < all || errors.iter().any(|error| error.outcome_unknown());
+        if may_have_taken_effect {
+            return Err(Unavailable(text));
+        }
         Err(match worst {
-            _ if failed < all || errors().any(StoreError::outcome_unknown) => Unavailable(text),
             Denied(_) => Denied(text),
             Schema(_) => Schema(text),
             Unreachable(_) => Unreachable(text),
@@ -130,14 +142,17 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Fails if two hosts in the URL are the same server, which must not vote twice.
     fn check_distinct(&self) -> Result<()> {
-        let mut known = HashSet::new();
-        let mut processes = self.servers.iter().filter_map(|one| one.cells.process());
-        if processes.all(|process| known.insert(process)) {
-            return Ok(());
+        let mut seen = HashSet::new();
+        for server in &self.servers {
+            if let Some(process) = server.cells.process()
+                && !seen.insert(process)
+            {
+                let why = "the URL names the same server more than once: 'quorum' needs \
+                           independent servers";
+                return Err(Denied(why.to_owned()));
+            }
         }
-        let why =
-            "the URL names the same server more than once: 'quorum' needs independent servers";
-        Err(Denied(why.to_owned()))
+        Ok(())
     }
 
     /// Calls all servers, and returns the answers of at least a majority.
@@ -168,6 +183,7 @@ impl<C: KvBackend> Quorum<C> {
         if lagging.is_empty() {
             return;
         }
+
         // Read again: the cached snapshots may be stale, or from the middle of a `retire`.
         let read = self.each_of(servers, |server| server.holders(Some(key)));
         let (lagging, sources) = self.lagging(key, &answering(&read));
@@ -177,21 +193,27 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Returns the `servers` whose records of a key are outdated, and the snapshots to copy from.
     fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(RecordKind, Snapshot)>) {
-        let snapshot_of = |server: &usize| self.servers[*server].remembered(key);
-        let snapshots = Vec::from_iter(servers.iter().map(snapshot_of));
-        let latest = |record: RecordKind| {
-            let source = snapshots
+        let snapshots: Vec<Snapshot> = servers
+            .iter()
+            .map(|&server| self.servers[server].remembered(key))
+            .collect();
+
+        let mut sources = Vec::new();
+        for record in RecordKind::ALL {
+            let newest = snapshots
                 .iter()
-                .max_by_key(|snapshot| record.rank(snapshot))?;
-            Some((record, source.clone()))
-        };
-        let sources = Vec::from_iter(RecordKind::ALL.into_iter().filter_map(latest));
+                .max_by_key(|snapshot| record.rank(snapshot));
+            if let Some(newest) = newest {
+                sources.push((record, newest.clone()));
+            }
+        }
+
         let mut lagging = Vec::new();
         for (server, own) in servers.iter().zip(&snapshots) {
-            if sources
+            let needs_copy = sources
                 .iter()
-                .any(|(record, source)| !record.copy(source, own).is_empty())
-            {
+                .any(|(record, source)| !record.copy(source, own).is_empty());
+            if needs_copy {
                 lagging.push(*server);
             }
         }
@@ -220,63 +242,110 @@ impl<C: KvBackend> Quorum<C> {
                 server.acquire(request)
             }
         });
-        // Some servers may have granted the lease.
-        let unknown = |error: StoreError| Unavailable(error.to_string());
-        let grant_of = |number: usize| match &answers[number] {
-            Ok(Acquired::Granted(grant) | Acquired::Contested(grant, _)) => Some(grant),
-            _ => None,
-        };
-        let grants = (0..answers.len()).filter_map(grant_of);
-        if let Some(token) = grants.clone().map(|grant| grant.token).max()
-            && grants.count() >= self.needed()
-        {
-            let raised = self.each(|number, server| {
-                grant_of(number).map_or(Ok(None), |grant| server.begin().set_token(grant, token))
-            });
-            // These servers now have the same token, so any of their grants will do.
-            let mut raised = raised.into_iter().flatten().flatten();
-            if let Some(grant) = raised.nth(self.needed() - 1) {
-                let is_contested = |answer: &_| matches!(answer, Ok(Acquired::Contested(..)));
-                if !answers.iter().any(is_contested) {
-                    return Ok(Acquired::Granted(grant));
-                }
-                // Read again, for the final token.
-                let rows = self.holders(Some(&request.key)).map_err(unknown)?;
-                // A rival lease counts if even one server shows it, because the rival may still be
-                // asking the others. A block needs a majority: a server that missed `unblock` would
-                // keep the block forever.
-                let mut seen =
-                    Vec::from_iter(answers.into_iter().flat_map(|answer| match answer {
-                        Ok(Acquired::Contested(_, rows)) => rows,
-                        _ => Vec::new(),
-                    }));
-                seen.retain(|row| row.kind != Kind::Block);
-                if request.is_forbidden_by(&seen) {
-                    return Ok(Acquired::Contested(grant, rows));
-                }
-                // An expired lease that only a minority has cannot be revived.
-                return Ok(Acquired::granted(grant, request, rows));
+        if let Some(grant) = self.agree_on_token(&answers) {
+            return self
+                .check_rivals(request, grant, answers)
+                .map_err(unknown_outcome);
+        }
+
+        let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));
+        let answers = self.agreed(answers).map_err(unknown_outcome)?;
+        forgotten.map_err(unknown_outcome)?;
+
+        let mut holders = Vec::new();
+        for answer in answers {
+            if let Acquired::Busy(rows) | Acquired::Queued(rows) = answer {
+                holders.extend(rows);
             }
         }
-        let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));
-        let answers = self.agreed(answers).map_err(unknown)?;
-        forgotten.map_err(unknown)?;
-        let busy = answers.into_iter().flat_map(|answer| match answer {
-            Acquired::Busy(rows) | Acquired::Queued(rows) => rows,
-            _ => Vec::new(),
+        Ok(Acquired::Busy(common(holders, 1)))
+    }
+
+    /// Stores the largest token in `answers` on each server that has granted the lease. Returns the
+    /// grant with that token, or `None` unless a majority has stored it.
+    fn agree_on_token(&mut self, answers: &[Result<Acquired>]) -> Option<Grant> {
+        let grants: Vec<&Grant> = answers.iter().filter_map(grant_in).collect();
+        if grants.len() < self.needed() {
+            return None;
+        }
+
+        let token = grants.iter().map(|grant| grant.token).max()?;
+        let raised = self.each(|number, server| match grant_in(&answers[number]) {
+            Some(grant) => server.begin().set_token(grant, token),
+            None => Ok(None),
         });
-        Ok(Acquired::Busy(common(busy.collect(), 1)))
+
+        // These servers now have the same token, so any of their grants will do.
+        raised
+            .into_iter()
+            .filter_map(|answer| answer.ok().flatten())
+            .nth(self.needed() - 1)
+    }
+
+    /// Decides whether a lease that a majority has stored is `Granted` or `Contested`.
+    fn check_rivals(
+        &mut self,
+        request: &Request,
+        grant: Grant,
+        answers: Vec<Result<Acquired>>,
+    ) -> Result<Acquired> {
+        let is_contested = answers
+            .iter()
+            .any(|answer| matches!(answer, Ok(Acquired::Contested(..))));
+        if !is_contested {
+            return Ok(Acquired::Granted(grant));
+        }
+
+        // Read again, for the final token.
+        let rows = self.holders(Some(&request.key))?;
+
+        // A rival lease counts if even one server shows it, because the rival may still be
+        // asking the others. A block needs a majority: a server that missed `unblock` would
+        // keep the block forever.
+        let mut seen = Vec::new();
+        for answer in answers {
+            if let Ok(Acquired::Contested(_, holders)) = answer {
+                seen.extend(holders);
+            }
+        }
+        seen.retain(|row| row.kind != Kind::Block);
+        if request.is_forbidden_by(&seen) {
+            return Ok(Acquired::Contested(grant, rows));
+        }
+
+        // An expired lease that only a minority has cannot be revived.
+        Ok(Acquired::granted(grant, request, rows))
     }
 
     /// Copies a lease to the servers that lack it. Such a server was down at the grant, or gave the slot
     /// to a client that got no majority.
     fn spread(&mut self, grant: &Grant, lacking: &[usize]) {
-        let mut known = self.servers.iter().filter_map(|server| server.own.clone());
-        if let Some(row) = known.find(|row| row.grant == *grant && !lacking.is_empty()) {
+        if lacking.is_empty() {
+            return;
+        }
+
+        let lease = self
+            .servers
+            .iter()
+            .filter_map(|server| server.own.clone())
+            .find(|row| row.grant == *grant);
+        if let Some(row) = lease {
             // After a failure, the next renewal tries again.
             self.each_of(lacking, |server| server.adopt(&row));
         }
     }
+}
+
+fn grant_in(answer: &Result<Acquired>) -> Option<&Grant> {
+    match answer {
+        Ok(Acquired::Granted(grant) | Acquired::Contested(grant, _)) => Some(grant),
+        _ => None,
+    }
+}
+
+/// Converts an error that occurs when some servers may already have granted the lease.
+fn unknown_outcome(error: StoreError) -> StoreError {
+    Unavailable(error.to_string())
 }
 
 /// Returns the numbers of the servers that have answered.
@@ -291,24 +360,38 @@ fn answering<T>(answers: &[Result<T>]) -> Vec<usize> {
 fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
     let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
     rows.sort_by_cached_key(place);
+    rows.chunk_by(|a, b| place(a) == place(b))
+        .filter_map(|slot| common_row(slot, needed))
+        .cloned()
+        .collect()
+}
+
+/// Returns the row to report for one slot, given the row that each server has in it.
+fn common_row(rows: &[Holder], needed: usize) -> Option<&Holder> {
+    let votes = |row: &Holder| rows.iter().filter(|other| is_copy_of(row, other)).count();
+    let winner = rows
+        .iter()
+        .filter(|row| votes(row) >= needed)
+        .max_by_key(|row| (votes(row), row.grant.token))?;
+    let copies = rows.iter().filter(|row| is_copy_of(row, winner));
+
+    // Use the state of the row with the median expiry. That outvotes a server whose clock is
+    // ahead, or that has missed a renewal.
+    let mut by_expiry: Vec<&Holder> = copies.clone().collect();
+    by_expiry.sort_by_key(|row| Reverse(row.remaining));
+    let state = by_expiry.get((by_expiry.len() - 1) / 2)?.state;
+
+    // Among equals, the first wins.
+    copies
+        .filter(|row| row.state == state)
+        .rev()
+        .max_by_key(|row| row.renewals)
+}
+
+/// Returns whether two servers have the same lease or block in a slot.
+fn is_copy_of(row: &Holder, other: &Holder) -> bool {
     // Each server has its own id for a block.
-    let same = |a: &Holder, b: &Holder| a.kind == Kind::Block || a.grant.owner == b.grant.owner;
-    let slots = rows.chunk_by(|a, b| place(a) == place(b));
-    let common = slots.filter_map(|slot| {
-        let count = |row: &&Holder| slot.iter().filter(|other| same(row, other)).count();
-        let known = slot.iter().filter(|row| count(row) >= needed);
-        let best = known.max_by_key(|row| (count(row), row.grant.token))?;
-        // Use the state of the row with the median expiry. That outvotes a server whose clock is
-        // ahead, or that has missed a renewal.
-        let rows = slot.iter().filter(|row| same(row, best));
-        let mut by_end: Vec<&Holder> = rows.clone().collect();
-        by_end.sort_by_key(|row| Reverse(row.remaining));
-        let state = by_end.get((by_end.len() - 1) / 2)?.state;
-        let rows = rows.filter(|row| row.state == state);
-        // Among equals, the first wins.
-        rows.rev().max_by_key(|row| row.renewals)
-    });
-    common.cloned().collect()
+    row.kind == Kind::Block || row.grant.owner == other.grant.owner
 }
 
 impl<C: KvBackend> Backend for Quorum<C> {
@@ -324,18 +407,22 @@ impl<C: KvBackend> Locks for Quorum<C> {
         if !request.former.is_empty() {
             self.forget(&request.key, &request.former)?;
         }
-        let (mut round, mut busy) = (0, None);
+
+        let mut round = 0;
+        let mut busy = None;
         loop {
-            let snapshot = self.each(|_, server| server.holders(Some(&request.key)));
-            let there = answering(&snapshot);
+            let answers = self.each(|_, server| server.holders(Some(&request.key)));
+            let reached = answering(&answers);
             self.check_distinct()?;
-            self.share_records(&request.key, &there);
-            let snapshot = self.agreed(snapshot)?;
-            let rows = common(snapshot.concat(), self.majority_of(&snapshot));
+            self.share_records(&request.key, &reached);
+
+            let rows_by_server = self.agreed(answers)?;
+            let rows = common(rows_by_server.concat(), self.majority_of(&rows_by_server));
             if request.is_refused_by(&rows) {
                 return Ok(Acquired::Busy(rows));
             }
-            let lead = there[round / ROUNDS % there.len()];
+
+            let lead = reached[round / ROUNDS % reached.len()];
             let answer = match self.servers[lead].acquire(request) {
                 Ok(answer @ (Acquired::Granted(_) | Acquired::Contested(..))) => {
                     Ok(self.complete(request, lead, &answer)?)
@@ -348,10 +435,14 @@ impl<C: KvBackend> Locks for Quorum<C> {
                 Err(error) if error.is_retryable() && !error.outcome_unknown() => {}
                 _ => return answer,
             }
+
             let pause = Duration::from_millis(fastrand::u64(5..30));
             round += 1;
             if round == ROUNDS * self.servers.len() || clock::now() + pause >= deadline {
-                return busy.map_or(answer, Ok);
+                return match busy {
+                    Some(busy) => Ok(busy),
+                    None => answer,
+                };
             }
             clock::pause(pause);
         }
@@ -359,7 +450,10 @@ impl<C: KvBackend> Locks for Quorum<C> {
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let renewed = self.each(|_, server| server.renew(grant, ttl, revive));
-        let (mut extended, mut lacking, mut others) = (0, Vec::new(), Vec::new());
+
+        let mut extended = 0;
+        let mut lacking = Vec::new();
+        let mut others = Vec::new();
         for (number, answer) in renewed.iter().enumerate() {
             match answer {
                 Ok(Renewed::Revoked(_)) => return answer.clone(),
@@ -371,11 +465,13 @@ impl<C: KvBackend> Locks for Quorum<C> {
                 Err(_) => {}
             }
         }
+
         if extended >= self.needed() {
             self.spread(grant, &lacking);
             self.share_records(&grant.key, &answering(&renewed));
             return Ok(Renewed::Extended);
         }
+
         // The servers that did not answer may still have the lease.
         if extended < self.majority_of(&self.agreed(renewed)?) {
             return Ok(Renewed::Lost(common(others, 1)));
@@ -403,8 +499,8 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let snapshot = self.ask(|server| server.holders(key))?;
-        Ok(common(snapshot.concat(), self.majority_of(&snapshot)))
+        let answers = self.ask(|server| server.holders(key))?;
+        Ok(common(answers.concat(), self.majority_of(&answers)))
     }
 
     fn peek(&mut self, key: &Key, deadline: Tick) -> Option<Vec<Holder>> {
@@ -495,34 +591,41 @@ impl<C: KvBackend> Records for Quorum<C> {
         let answers = self.each(|_, server| server.retire_rows(key, |_| true));
         let mut reached = answering(&answers);
         let retired = self.agreed(answers)?.concat();
+
         // A concurrent run assumes that the cleared servers have lost their data, and copies the rows
         // back. So remove those copies too. The run's own rows have new owner ids, and stay.
-        let rounds = if retired.is_empty() { 0 } else { RETIRE_ROUNDS };
-        for _ in 0..rounds {
-            clock::pause(COPY_TIME);
-            let is_copy = |owner: &Owner| retired.contains(owner);
-            let answers = self.each_of(&reached, |server| server.retire_rows(key, is_copy));
-            reached = answering(&answers);
-            if answers.iter().flatten().all(Vec::is_empty) {
-                break;
+        if !retired.is_empty() {
+            for _ in 0..RETIRE_ROUNDS {
+                clock::pause(COPY_TIME);
+                let is_copy = |owner: &Owner| retired.contains(owner);
+                let answers = self.each_of(&reached, |server| server.retire_rows(key, is_copy));
+                reached = answering(&answers);
+                if answers.iter().flatten().all(Vec::is_empty) {
+                    break;
+                }
             }
         }
+
         let all = self.servers.len();
         let missed = all - reached.len();
-        self.advice = (missed > 0).then(|| {
-            format!(
+        self.advice = if missed > 0 {
+            Some(format!(
                 "{missed} of {all} servers did not answer, and may bring \"{key}\" back; retire it \
                  again when all are up"
-            )
-        });
+            ))
+        } else {
+            None
+        };
         Ok(!retired.is_empty())
     }
 }
 
 impl<C: KvBackend> Admin for Quorum<C> {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
-        let swept = self.ask(|server| server.sweep(keep))?.into_iter();
-        let most = swept.max_by_key(|swept| (swept.more, swept.expired.len()));
+        let most = self
+            .ask(|server| server.sweep(keep))?
+            .into_iter()
+            .max_by_key(|swept| (swept.more, swept.expired.len()));
         Ok(most.unwrap_or_default())
     }
 
@@ -536,22 +639,27 @@ impl<C: KvBackend> Admin for Quorum<C> {
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let answers = self.ask(|server| server.examine())?;
-        let snapshot = format!("{} of {} answer", answers.len(), self.servers.len());
-        let why = "if more fail, no lock is granted or renewed";
-        let is_short = answers.len() < self.servers.len();
-        let remedy = "start the others, or correct the URL";
-        let servers = Finding::fine("servers", snapshot).warn_if(is_short, why, remedy);
-        // The worst finding of each check.
-        let (mut findings, mut checks) = (answers.concat(), HashSet::new());
+        let summary = format!("{} of {} answer", answers.len(), self.servers.len());
+        let servers = Finding::fine("servers", summary).warn_if(
+            answers.len() < self.servers.len(),
+            "if more fail, no lock is granted or renewed",
+            "start the others, or correct the URL",
+        );
+
+        // Keep the worst finding of each check.
+        let mut findings = answers.concat();
         findings.sort_by_key(|finding| finding.severity);
         findings.reverse();
+        let mut checks = HashSet::new();
         findings.retain(|finding| checks.insert(finding.check));
+
         // A restarted server gets a key's records back only when a client uses that key.
         for finding in findings.iter_mut().filter(|it| it.check == PERSISTENCE) {
             finding.why = "if the servers restart, even one at a time, they forget blocks and which \
                            jobs have run, so that a job may run again";
             finding.remedy = "set appendonly to yes on every server".into();
         }
+
         findings.insert(0, servers);
         Ok(findings)
     }
@@ -589,8 +697,8 @@ impl<C: KvBackend> Link for Quorum<C> {
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        let each = self.servers.iter().filter_map(Link::canceller);
-        Some(Box::new(each.collect::<Vec<_>>()))
+        let cancellers: Vec<_> = self.servers.iter().filter_map(Link::canceller).collect();
+        Some(Box::new(cancellers))
     }
 }
 

@@ -84,15 +84,17 @@ impl WaiterRecord {
 
 impl SlotRecord {
     fn of(row: &Row) -> Self {
-        let revocation = row.revocation.as_ref();
-        let since_grant = |end: i64| end.saturating_sub(row.granted_at);
-        let term = |end| if end == 0 { 0 } else { since_grant(end) };
         let lasts = match row.phase {
             Phase::Held | Phase::Revoked => Some(to_millis(row.ttl)),
             Phase::Released | Phase::Done => Some(0),
             Phase::Blocked if row.expires_at == i64::MAX => None,
-            Phase::Blocked => Some(to_millis(millis(since_grant(row.expires_at)))),
+            Phase::Blocked => {
+                let length = row.expires_at.saturating_sub(row.granted_at);
+                Some(to_millis(millis(length)))
+            }
         };
+
+        let revocation = row.revocation.as_ref();
         Self {
             owner: row.grant.owner.to_string(),
             phase: row.phase.as_str().to_owned(),
@@ -105,24 +107,26 @@ impl SlotRecord {
             reason: revocation.and_then(|revocation| revocation.reason.clone()),
             lasts,
             delay: row.delay,
-            keep: term(row.keep_until),
-            done: term(row.done_until),
+            keep: length_of_term(row.granted_at, row.keep_until),
+            done: length_of_term(row.granted_at, row.done_until),
         }
     }
 
     fn row(self, snapshot: &Snapshot, slot: u16, cell: &Cell) -> Row {
         let phase = Phase::from_store(&self.phase);
-        let after_grant = |length| cell.made_at.saturating_add(length);
-        let until = |term| if term == 0 { 0 } else { after_grant(term) };
-        let lasts = |length| cell.renewed_at.saturating_add_unsigned(length);
-        let expires_at = match self.lasts.map_or(i64::MAX, lasts) {
-            // A released lease must not come back for a reader whose clock is behind.
-            end if matches!(phase, Phase::Released | Phase::Done) => end.min(snapshot.now),
-            end if cell.timer.is_some() && end <= snapshot.now => {
-                snapshot.now.saturating_add(OVERDUE)
-            }
-            end => end,
+        let end = match self.lasts {
+            Some(length) => cell.renewed_at.saturating_add_unsigned(length),
+            None => i64::MAX,
         };
+        let expires_at = if matches!(phase, Phase::Released | Phase::Done) {
+            // A released lease must not come back for a reader whose clock is behind.
+            end.min(snapshot.now)
+        } else if cell.timer.is_some() && end <= snapshot.now {
+            snapshot.now.saturating_add(OVERDUE)
+        } else {
+            end
+        };
+
         Row {
             grant: Grant {
                 key: snapshot.key.clone(),
@@ -141,9 +145,28 @@ impl SlotRecord {
             acquired_at: Some(cell.made_at),
             expires_at,
             delay: self.delay,
-            keep_until: until(self.keep),
-            done_until: until(self.done),
+            keep_until: end_of_term(cell.made_at, self.keep),
+            done_until: end_of_term(cell.made_at, self.done),
         }
+    }
+}
+
+/// Converts a time such as [`Row::keep_until`] to milliseconds after the grant. 0 stays 0, which
+/// means that the term was not asked for.
+fn length_of_term(granted_at: i64, end: i64) -> i64 {
+    if end == 0 {
+        0
+    } else {
+        end.saturating_sub(granted_at)
+    }
+}
+
+/// The inverse of [`length_of_term`].
+fn end_of_term(granted_at: i64, length: i64) -> i64 {
+    if length == 0 {
+        0
+    } else {
+        granted_at.saturating_add(length)
     }
 }
 
@@ -158,14 +181,14 @@ impl Snapshot {
 
     /// Returns the slots as rows for the rules.
     pub(super) fn rows(&self) -> Rows {
-        let row = |cell: &Cell| match cell.name {
-            Name::Slot(slot) => {
+        let mut rows = Rows::new();
+        for cell in &self.cells {
+            if let Name::Slot(slot) = cell.name {
                 let record: SlotRecord = serde_json::from_str(&cell.text).unwrap_or_default();
-                Some((slot, record.row(self, slot, cell)))
+                rows.insert(slot, record.row(self, slot, cell));
             }
-            Name::Waiter(_) => None,
-        };
-        self.cells.iter().filter_map(row).collect()
+        }
+        rows
     }
 
     pub(super) fn holders(&self) -> Vec<Holder> {
@@ -185,87 +208,124 @@ impl Snapshot {
         millis(self.now.saturating_sub(time))
     }
 
+    /// Returns the cells of the active waiters in the order of their arrival.
+    fn queue(&self) -> Vec<(&Owner, &Cell)> {
+        let mut cells: Vec<_> = self.waiter_cells(true).collect();
+        cells.sort_by_key(|(_, cell)| cell.mark);
+        cells
+    }
+
     /// Returns the cells of the active waiters that have arrived before this one, in that order.
     pub(super) fn waiters_ahead_of(&self, waiter: &Owner) -> Vec<&Cell> {
-        let mut cells = Vec::from_iter(self.waiter_cells(true));
-        cells.sort_by_key(|(_, cell)| cell.mark);
-        let ahead = cells.into_iter().take_while(|(id, _)| *id != waiter);
-        ahead.map(|(_, cell)| cell).collect()
+        self.queue()
+            .into_iter()
+            .take_while(|(id, _)| *id != waiter)
+            .map(|(_, cell)| cell)
+            .collect()
     }
 
     /// Returns the waiters ahead of `waiter` that should be awake if the key is free after `slept`: the
     /// first in the queue, which a release wakes, and any whose sleep has timed out by then.
     pub(super) fn expected_to_stir(&self, waiter: &Owner, slept: Duration) -> Vec<Cell> {
-        let is_awake = |cell: &Cell| {
-            let sleeps = WaiterRecord::of(cell).sleeps.map(Duration::from_millis);
-            sleeps.is_some_and(|sleeps| sleeps < self.since(cell.renewed_at) + slept)
+        self.waiters_ahead_of(waiter)
+            .into_iter()
+            .enumerate()
+            .filter(|(place, cell)| *place == 0 || self.times_out_within(cell, slept))
+            .map(|(_, cell)| cell.clone())
+            .collect()
+    }
+
+    /// Returns whether the sleep that a waiter has noted in its cell is over after another `time`.
+    fn times_out_within(&self, waiter: &Cell, time: Duration) -> bool {
+        let Some(sleeps) = WaiterRecord::of(waiter).sleeps else {
+            return false;
         };
-        let ahead = self.waiters_ahead_of(waiter).into_iter().enumerate();
-        let expected = ahead.filter(|(place, cell)| *place == 0 || is_awake(cell));
-        expected.map(|(_, cell)| cell.clone()).collect()
+        Duration::from_millis(sleeps) < self.since(waiter.renewed_at) + time
     }
 
     /// Returns the active waiters in the order of their arrival.
     pub(super) fn waiters(&self) -> Vec<Waiter> {
-        let mut cells: Vec<_> = self.waiter_cells(true).collect();
-        cells.sort_by_key(|(_, cell)| cell.mark);
-        let waiters = cells.into_iter().map(|(id, cell)| {
+        let mut waiters = Vec::new();
+        for (id, cell) in self.queue() {
             let record = WaiterRecord::of(cell);
-            Waiter {
+            waiters.push(Waiter {
                 id: id.clone(),
                 key: self.key.clone(),
                 host: record.host,
                 pid: record.pid,
                 user: record.user,
                 waiting: Duration::from_millis(record.waited) + self.since(cell.made_at),
-            }
-        });
-        waiters.collect()
+            });
+        }
+        waiters
     }
 
     /// Returns the changes that turn the slots into these rows.
     pub(super) fn changes(&self, rows: &Rows) -> Vec<CellChange> {
         let before = self.rows();
-        let gone = before.keys().filter(|slot| !rows.contains_key(slot));
-        let gone = gone.map(|slot| self.to(Name::Slot(*slot), Mutation::Removed, None));
-        let differs = |(slot, row): &(&u16, &Row)| before.get(slot) != Some(row);
-        let changed = rows.iter().filter(differs).map(|(slot, row)| {
-            let text = text(&SlotRecord::of(row));
-            let same = before.get(slot).is_some_and(|old| old.grant == row.grant);
-            let to = match (same, row.phase) {
-                (true, Phase::Held) => Mutation::Renewed(text),
-                (true, _) => Mutation::Rewritten(text),
-                (false, Phase::Held) if row.grant.token == UNKNOWN => Mutation::Granted(text),
-                (false, Phase::Held) => Mutation::Restored(text, row.grant.token.0, row.granted_at),
-                (false, _) => Mutation::New(text),
-            };
-            let is_lease = matches!(row.phase, Phase::Held | Phase::Revoked);
-            let left = millis(row.expires_at.saturating_sub(self.now));
-            CellChange {
-                lease: is_lease.then_some(left),
-                ..self.to(Name::Slot(*slot), to, self.retention(row))
+
+        let mut changes = Vec::new();
+        for slot in before.keys() {
+            if !rows.contains_key(slot) {
+                changes.push(self.to(Name::Slot(*slot), Mutation::Removed, None));
             }
-        });
-        gone.chain(changed).collect()
+        }
+        for (slot, row) in rows {
+            let old = before.get(slot);
+            if old != Some(row) {
+                changes.push(self.slot_change(*slot, old, row));
+            }
+        }
+        changes
     }
 
-    /// Returns how long the server has to keep a row.
+    /// Returns the change that writes `row` to a slot in place of `old`.
+    fn slot_change(&self, slot: u16, old: Option<&Row>, row: &Row) -> CellChange {
+        let text = text(&SlotRecord::of(row));
+        let is_same_grant = old.is_some_and(|old| old.grant == row.grant);
+        let mutation = match (is_same_grant, row.phase) {
+            (true, Phase::Held) => Mutation::Renewed(text),
+            (true, _) => Mutation::Rewritten(text),
+            (false, Phase::Held) if row.grant.token == UNKNOWN => Mutation::Granted(text),
+            (false, Phase::Held) => Mutation::Restored(text, row.grant.token.0, row.granted_at),
+            (false, _) => Mutation::New(text),
+        };
+
+        let mut change = self.to(Name::Slot(slot), mutation, self.retention(row));
+        if matches!(row.phase, Phase::Held | Phase::Revoked) {
+            change.lease = Some(millis(row.expires_at.saturating_sub(self.now)));
+        }
+        change
+    }
+
+    /// Returns how long the server has to keep a row. `None` means forever.
     fn retention(&self, row: &Row) -> Option<Duration> {
-        let end = row.expires_at.saturating_add(row.delay);
-        let end = end.max(row.keep_until).max(row.done_until);
-        let lasts = row.expires_at == i64::MAX || is_state_slot(row.grant.slot);
-        (!lasts).then(|| millis(end.saturating_sub(self.now)) + LEFTOVER)
+        if row.expires_at == i64::MAX || is_state_slot(row.grant.slot) {
+            return None;
+        }
+
+        let end = row
+            .expires_at
+            .saturating_add(row.delay)
+            .max(row.keep_until)
+            .max(row.done_until);
+        Some(millis(end.saturating_sub(self.now)) + LEFTOVER)
     }
 
     /// Returns the change that adds a waiter to the queue, or keeps it there.
     pub(super) fn enqueue(&self, waiter: &Waiter, sleeps: Duration) -> CellChange {
         let name = Name::Waiter(waiter.id.clone());
         let known = self.cell(&name).map(WaiterRecord::of);
+        let waited = match &known {
+            Some(record) => record.waited,
+            None => to_millis(waiter.waiting),
+        };
+
         let text = text(&WaiterRecord {
             host: waiter.host.clone(),
             pid: waiter.pid,
             user: waiter.user.clone(),
-            waited: (known.as_ref()).map_or(to_millis(waiter.waiting), |known| known.waited),
+            waited,
             sleeps: Some(to_millis(sleeps)),
         });
         let to = match known {
@@ -277,9 +337,10 @@ impl Snapshot {
 
     /// Returns the changes that remove these waiters.
     pub(super) fn without(&self, waiters: &[Owner]) -> Vec<CellChange> {
-        let names = waiters.iter().map(|id| Name::Waiter(id.clone()));
-        let known = names.filter(|name| self.cell(name).is_some());
-        known
+        waiters
+            .iter()
+            .map(|id| Name::Waiter(id.clone()))
+            .filter(|name| self.cell(name).is_some())
             .map(|name| self.to(name, Mutation::Removed, None))
             .collect()
     }
@@ -288,12 +349,15 @@ impl Snapshot {
     /// live waiter would have renewed its cell. A dead one would swallow each wake-up until its cell
     /// expires.
     pub(super) fn without_dead(&self, overtaken: &[Cell]) -> Vec<CellChange> {
-        let is_unchanged = |old: &&Cell| {
-            let now = self.cell(&old.name);
-            now.is_some_and(|now| now.version == old.version)
-        };
-        let removal = |cell: &Cell| self.to(cell.name.clone(), Mutation::Removed, None);
-        overtaken.iter().filter(is_unchanged).map(removal).collect()
+        let mut changes = Vec::new();
+        for old in overtaken {
+            if let Some(current) = self.cell(&old.name)
+                && current.version == old.version
+            {
+                changes.push(self.to(old.name.clone(), Mutation::Removed, None));
+            }
+        }
+        changes
     }
 
     pub(super) fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> CellChange {

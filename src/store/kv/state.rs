@@ -30,8 +30,10 @@ impl RecordKind {
         if let Self::Schedule = self {
             return Some(job_records(snapshot)?.last_ended().0);
         }
-        let (rows, now) = (snapshot.rows(), snapshot.moment());
-        let mark = Mark::read(rows.get(self.slots().first()?)?.clone(), now)?;
+
+        let slot = *self.slots().first()?;
+        let row = snapshot.rows().remove(&slot)?;
+        let mark = Mark::read(row, snapshot.moment())?;
         Some(match mark.kind {
             MarkKind::Done => 0,
             MarkKind::Started(number) => number,
@@ -44,9 +46,12 @@ impl RecordKind {
         let Self::Schedule = self else {
             return None;
         };
+
         let token = self.progress(snapshot)?;
-        let mut rows = snapshot.rows().into_values();
-        let row = rows.find(|row| row.phase == Phase::Done && row.grant.token.0 == token)?;
+        let row = snapshot
+            .rows()
+            .into_values()
+            .find(|row| row.phase == Phase::Done && row.grant.token.0 == token)?;
         Some(row.holder(snapshot.moment())?.grant.slot)
     }
 
@@ -76,22 +81,26 @@ impl RecordKind {
         if !self.supersedes(source, target) {
             return Vec::new();
         }
+
         let mut slots = self.slots();
-        let is_empty = |slot: &u16| target.cell(&Name::Slot(*slot)).is_none();
-        slots.extend(self.success_slot(source).filter(is_empty));
-        let copy = |slot| {
-            let cell = source.cell(&Name::Slot(slot))?;
-            let restored = Mutation::Restored(cell.text.clone(), cell.mark, cell.made_at);
-            Some(target.to(cell.name.clone(), restored, None))
-        };
-        slots.into_iter().filter_map(copy).collect()
+        if let Some(slot) = self.success_slot(source)
+            && target.cell(&Name::Slot(slot)).is_none()
+        {
+            slots.push(slot);
+        }
+
+        let mut changes = Vec::new();
+        for slot in slots {
+            if let Some(cell) = source.cell(&Name::Slot(slot)) {
+                let restored = Mutation::Restored(cell.text.clone(), cell.mark, cell.made_at);
+                changes.push(target.to(cell.name.clone(), restored, None));
+            }
+        }
+        changes
     }
 }
 
 fn job_records(snapshot: &Snapshot) -> Option<JobRecords> {
-    Some(
-        ScheduleState::of(&snapshot.rows(), snapshot.moment())?
-            .job
-            .records,
-    )
+    let state = ScheduleState::of(&snapshot.rows(), snapshot.moment())?;
+    Some(state.job.records)
 }

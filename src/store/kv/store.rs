@@ -117,6 +117,7 @@ impl<C: KvBackend> KvStore<C> {
             if changes.is_empty() && snapshot.basis == Basis::Current {
                 return Ok((answer, snapshot));
             }
+
             // After an error, nothing is known about the key.
             self.last = None;
             let (done, after) = self.change(&snapshot, &changes)?;
@@ -125,6 +126,7 @@ impl<C: KvBackend> KvStore<C> {
                 return Ok((answer, after));
             }
         }
+
         let text = format!("other clients keep changing \"{key}\"");
         Err(StoreError::Transient(text))
     }
@@ -139,8 +141,9 @@ impl<C: KvBackend> KvStore<C> {
             // The replicas have confirmed the lease, and with it every earlier change.
             self.is_unconfirmed = false;
         } else if may_be_done {
-            let is_relied_on = |change| self.is_relied_on(&snapshot.key, change);
-            self.is_unconfirmed |= changes.iter().any(is_relied_on);
+            self.is_unconfirmed |= changes
+                .iter()
+                .any(|change| self.is_relied_on(&snapshot.key, change));
         }
         answer
     }
@@ -151,9 +154,11 @@ impl<C: KvBackend> KvStore<C> {
         let Name::Slot(slot) = change.name else {
             return false;
         };
-        let is_own_slot = |own: &Row| own.grant.key == *key && own.grant.slot == slot;
-        let removes_own_lease =
-            change.to == Mutation::Removed && self.own.as_ref().is_some_and(is_own_slot);
+        let is_own_slot = self
+            .own
+            .as_ref()
+            .is_some_and(|own| own.grant.key == *key && own.grant.slot == slot);
+        let removes_own_lease = is_own_slot && change.to == Mutation::Removed;
         !removes_own_lease && !change.extends_lease()
     }
 
@@ -161,7 +166,8 @@ impl<C: KvBackend> KvStore<C> {
     fn apply<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
         let (answer, _) = self.decide(key, |snapshot| {
             let mut rows = snapshot.rows();
-            (rule(&mut rows, snapshot.moment()), snapshot.changes(&rows))
+            let answer = rule(&mut rows, snapshot.moment());
+            (answer, snapshot.changes(&rows))
         })?;
         Ok(answer)
     }
@@ -194,8 +200,10 @@ impl<C: KvBackend> KvStore<C> {
             }
             ((), snapshot.changes(&rows))
         })?;
-        let adopted = snapshot.rows().remove(&slot);
-        if let Some(adopted) = adopted.filter(|adopted| adopted.grant.owner == row.grant.owner) {
+
+        if let Some(adopted) = snapshot.rows().remove(&slot)
+            && adopted.grant.owner == row.grant.owner
+        {
             self.set_token(&adopted.grant, row.grant.token)?;
         }
         Ok(())
@@ -203,15 +211,14 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Copies a key's records from other servers, where they are newer than this server's.
     pub(super) fn catch_up(&mut self, key: &Key, sources: &[(RecordKind, Snapshot)]) -> Result<()> {
-        let changes = |snapshot: &Snapshot| {
-            let copies = sources
+        self.begin().decide(key, |snapshot| {
+            let changes = sources
                 .iter()
-                .map(|(record, source)| record.copy(source, snapshot));
-            copies.flatten().collect()
-        };
-        self.begin()
-            .decide(key, |snapshot| ((), changes(snapshot)))
-            .map(drop)
+                .flat_map(|(record, source)| record.copy(source, snapshot))
+                .collect();
+            ((), changes)
+        })?;
+        Ok(())
     }
 
     /// Removes the rows in `retired_slots` whose owner ids pass `wanted`, and returns those ids.
@@ -224,8 +231,9 @@ impl<C: KvBackend> KvStore<C> {
         self.apply(key, |rows, _| {
             let mut removed = Vec::new();
             for slot in retired_slots() {
-                if rows.get(&slot).is_some_and(|row| wanted(&row.grant.owner)) {
-                    removed.extend(rows.remove(&slot).map(|row| row.grant.owner));
+                let is_wanted = rows.get(&slot).is_some_and(|row| wanted(&row.grant.owner));
+                if is_wanted && let Some(row) = rows.remove(&slot) {
+                    removed.push(row.grant.owner);
                 }
             }
             removed
@@ -238,6 +246,7 @@ impl<C: KvBackend> KvStore<C> {
         if let Some(key) = key {
             return Ok(vec![self.read(key)?]);
         }
+
         let mut all: Vec<Snapshot> = Vec::new();
         loop {
             let last = all.last().map(|snapshot| &snapshot.key);
@@ -246,6 +255,7 @@ impl<C: KvBackend> KvStore<C> {
                 let text = "the server keeps listing the same keys";
                 return Err(StoreError::Unavailable(text.to_owned()));
             }
+
             let is_last = more.len() < KEYS as usize;
             all.extend(more);
             if is_last {
@@ -253,6 +263,17 @@ impl<C: KvBackend> KvStore<C> {
             }
         }
     }
+}
+
+/// Returns the answer of a [closed](Snapshot::closed) server to a request that it would otherwise
+/// grant, and the changes that remove the rows of the request's earlier attempts.
+fn refuse_while_closed(snapshot: &Snapshot, request: &Request) -> (Acquired, Vec<CellChange>) {
+    let mut rows = snapshot.rows();
+    rules::forget(&mut rows, &request.former);
+
+    let mut holders = rules::holders(&rows, snapshot.moment());
+    holders.extend(settling(snapshot));
+    (Acquired::Busy(holders), snapshot.changes(&rows))
 }
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
@@ -265,6 +286,7 @@ fn settling(snapshot: &Snapshot) -> Option<Holder> {
         note: Some(why.to_owned()),
         ..Claimant::default()
     };
+
     let now = snapshot.moment();
     let mut row = Row::block(
         &snapshot.key,
@@ -292,6 +314,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.own = None;
         self.begin();
+
         // The cached snapshot may lack waiters, and rows left by earlier attempts.
         if request.yields || !request.former.is_empty() {
             let snapshot = self.read(&request.key)?;
@@ -299,25 +322,24 @@ impl<C: KvBackend> Locks for KvStore<C> {
                 return Ok(Acquired::Queued(snapshot.holders()));
             }
         }
+
         // Dead waiters are normally removed at release. But a lease from `dblock acquire` is
         // released by another process, so remove them at the grant instead. Not with several slots:
         // a live waiter may still be asleep because it wants another slot.
         let is_only_slot = request.terms.slots == 1 && request.slot == 0;
-        let is_by_hand = request.kind == Kind::Acquire && is_only_slot;
+        let removes_dead_waiters = request.kind == Kind::Acquire && is_only_slot;
         let overtaken = self.ahead.clone();
+
         let (answer, snapshot) = self.decide(&request.key, |snapshot| {
             let mut rows = snapshot.rows();
-            let now = snapshot.moment();
-            let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, now);
+            let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, snapshot.moment());
             if !snapshot.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
-                let mut rows = snapshot.rows();
-                rules::forget(&mut rows, &request.former);
-                let mut holders = rules::holders(&rows, now);
-                holders.extend(settling(snapshot));
-                return (Acquired::Busy(holders), snapshot.changes(&rows));
+                return refuse_while_closed(snapshot, request);
             }
-            let mut changes = [snapshot.changes(&rows), snapshot.without(&request.former)].concat();
-            if is_by_hand && matches!(answer, Acquired::Granted(_)) {
+
+            let mut changes = snapshot.changes(&rows);
+            changes.extend(snapshot.without(&request.former));
+            if removes_dead_waiters && matches!(answer, Acquired::Granted(_)) {
                 changes.extend(snapshot.without_dead(&overtaken));
             }
             (answer, changes)
@@ -325,9 +347,12 @@ impl<C: KvBackend> Locks for KvStore<C> {
         if !matches!(answer, Acquired::Granted(_) | Acquired::Contested(..)) {
             return Ok(answer);
         }
+
         // Only the server knows the token.
-        let row = snapshot.rows().remove(&request.slot);
-        self.own = row.filter(|row| row.grant.owner == request.owner);
+        self.own = snapshot
+            .rows()
+            .remove(&request.slot)
+            .filter(|row| row.grant.owner == request.owner);
         let Some(Row { grant, .. }) = &self.own else {
             let text = "the server's response lacks the lease that it has granted";
             return Err(StoreError::Unavailable(text.to_owned()));
@@ -346,6 +371,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
         if revive == Revive::Refused {
             self.read(&grant.key)?;
         }
+
         let (answer, snapshot) = self.decide(&grant.key, |snapshot| {
             let mut rows = snapshot.rows();
             // Restore the lease if the server has lost it and has granted nothing since. The slot may
@@ -357,9 +383,11 @@ impl<C: KvBackend> Locks for KvStore<C> {
             {
                 rows.insert(grant.slot, own.clone());
             }
+
             let answer = rules::renew(&mut rows, grant, ttl, revive, snapshot.moment());
             (answer, snapshot.changes(&rows))
         })?;
+
         if answer == Renewed::Extended {
             self.own = snapshot.rows().remove(&grant.slot);
         }
@@ -372,12 +400,15 @@ impl<C: KvBackend> Locks for KvStore<C> {
             End::Dropped => Vec::new(),
             End::Finished { .. } => std::mem::take(&mut self.ahead),
         };
+
         let (released, _) = self.begin().decide(&grant.key, |snapshot| {
             let mut rows = snapshot.rows();
             let released = schedule::release(&mut rows, grant, end, entry, snapshot.moment());
-            let dead = snapshot.without_dead(&overtaken);
-            (released, [snapshot.changes(&rows), dead].concat())
+            let mut changes = snapshot.changes(&rows);
+            changes.extend(snapshot.without_dead(&overtaken));
+            (released, changes)
         })?;
+
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
     }
@@ -392,10 +423,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
         self.decide(key, |snapshot| {
             let mut rows = snapshot.rows();
             rules::forget(&mut rows, owners);
-            (
-                (),
-                [snapshot.changes(&rows), snapshot.without(owners)].concat(),
-            )
+            let mut changes = snapshot.changes(&rows);
+            changes.extend(snapshot.without(owners));
+            ((), changes)
         })?;
         Ok(())
     }
@@ -416,29 +446,41 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         self.begin();
+
+        // The previous page may have ended in the middle of a key's slots.
+        let after_key = after.map(|(key, _)| key);
+        let mut snapshots = Vec::new();
+        if let Some(key) = after_key {
+            snapshots.push(self.read(key)?);
+        }
+        let later_keys = self.cells.list(after_key, limit)?;
+        let is_end_of_list = later_keys.len() < limit as usize;
+        snapshots.extend(later_keys);
+
         let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
-        let first = after.map(|(key, _)| self.read(key)).transpose()?;
-        let more = self.cells.list(after.map(|(key, _)| key), limit)?;
-        let all = || first.iter().chain(&more);
-        let mut rows: Vec<Holder> = all().flat_map(Snapshot::holders).collect();
-        rows.retain(|row| after.is_none_or(|after| place(row) > *after));
+        let mut rows: Vec<Holder> = snapshots.iter().flat_map(Snapshot::holders).collect();
+        if let Some(after) = after {
+            rows.retain(|row| place(row) > *after);
+        }
         let is_cut = rows.len() > limit as usize;
         rows.truncate(limit as usize);
+
         let next = if is_cut {
             rows.last().map(place)
-        } else if more.len() < limit as usize {
+        } else if is_end_of_list {
             None
         } else {
-            all()
-                .next_back()
+            snapshots
+                .last()
                 .map(|snapshot| (snapshot.key.clone(), u16::MAX))
         };
         Ok(Page { rows, next })
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
-        let block = |rows: &mut Rows, now| rules::block(rows, key, length, by, UNKNOWN, now);
-        self.begin().apply(key, block)
+        self.begin().apply(key, |rows, now| {
+            rules::block(rows, key, length, by, UNKNOWN, now)
+        })
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
@@ -455,6 +497,15 @@ fn longest_sleep(snapshot: &Snapshot, waiter: &Waiter) -> Duration {
     }
 }
 
+/// Returns whether each row of `before` still has a row with the same phase in its slot.
+fn keeps_phases(before: &Snapshot, after: &Snapshot) -> bool {
+    let rows = after.rows();
+    before
+        .rows()
+        .iter()
+        .all(|(slot, old)| rows.get(slot).is_some_and(|new| new.phase == old.phase))
+}
+
 impl<C: KvBackend> Waiters for KvStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         self.ahead.clear();
@@ -465,21 +516,22 @@ impl<C: KvBackend> Waiters for KvStore<C> {
         })?;
         let place = Place::of(waiter, &snapshot.waiters());
         let longest = announced.min(longest_sleep(&snapshot, waiter));
+
         // Do not sleep if a slot has changed: a release just before this waiter joined the queue
         // did not wake it.
-        let rows = snapshot.rows();
-        let stays =
-            |(slot, old): (u16, Row)| rows.get(&slot).is_some_and(|new| new.phase == old.phase);
+        let is_unchanged = keeps_phases(&before, &snapshot);
         // A server may treat a timeout of 0 ms as infinite.
-        if before.rows().into_iter().all(stays) && to_millis(limit) > 0 {
+        if is_unchanged && to_millis(limit) > 0 {
             // A server that can replay changes starts at the caller's last read.
             snapshot.revision = before.revision.or(snapshot.revision);
             self.demote(Basis::Guess);
+
             let began = clock::now();
             self.cells
                 .sleep(&snapshot, &waiter.id, limit.min(longest))?;
             self.ahead = snapshot.expected_to_stir(&waiter.id, clock::now() - began);
         }
+
         Ok(Waited {
             turn: Turn::Look,
             place: Some(place),
@@ -493,16 +545,22 @@ impl<C: KvBackend> Waiters for KvStore<C> {
 
 impl<C: KvBackend> Records for KvStore<C> {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let state = |snapshot: &Snapshot| ScheduleState::of(&snapshot.rows(), snapshot.moment());
-        Ok(self.all(key)?.iter().filter_map(state).collect())
+        let states = self
+            .all(key)?
+            .iter()
+            .filter_map(|snapshot| ScheduleState::of(&snapshot.rows(), snapshot.moment()))
+            .collect();
+        Ok(states)
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         let snapshot = self.begin().read(key)?;
-        let rows = snapshot.rows().into_values();
-        Ok(rows
+        let marks = snapshot
+            .rows()
+            .into_values()
             .filter_map(|row| Mark::read(row, snapshot.moment()))
-            .collect())
+            .collect();
+        Ok(marks)
     }
 
     fn amend<T: Send>(
@@ -512,7 +570,7 @@ impl<C: KvBackend> Records for KvStore<C> {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         match amendment {
-            Amendment::Decision => self.begin().read_with_time(key).map(drop)?,
+            Amendment::Decision => self.begin().read_with_time(key)?,
             Amendment::EndOfRun => self.begin().read(key).map(drop)?,
         }
         Ok(vec![self.apply(key, rule)?])
@@ -543,36 +601,44 @@ impl<C: KvBackend> Records for KvStore<C> {
     }
 }
 
+/// Returns the rows of a key that are over, and the changes that remove them and `stale_waiters`.
+fn plan_sweep(snapshot: &Snapshot, stale_waiters: &[Owner]) -> (Rows, Vec<CellChange>) {
+    let (over, kept) = snapshot
+        .rows()
+        .into_iter()
+        .partition(|(_, row)| is_over(row, snapshot.moment()));
+
+    let mut changes = snapshot.changes(&kept);
+    changes.extend(snapshot.without(stale_waiters));
+    (over, changes)
+}
+
 impl<C: KvBackend> Admin for KvStore<C> {
     /// A server may also delete obsolete cells by itself.
     fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
         let mut swept = Swept::default();
         for snapshot in self.all(None)? {
-            let gone: Vec<Owner> = snapshot
+            let stale_waiters: Vec<Owner> = snapshot
                 .waiter_cells(false)
                 .map(|(id, _)| id.clone())
                 .collect();
-            let clean = |snapshot: &Snapshot| {
-                let rows = snapshot.rows().into_iter();
-                let (over, kept) = rows.partition(|(_, row)| is_over(row, snapshot.moment()));
-                (
-                    over,
-                    [snapshot.changes(&kept), snapshot.without(&gone)].concat(),
-                )
-            };
-            if clean(&snapshot).1.is_empty() {
+            let (_, changes) = plan_sweep(&snapshot, &stale_waiters);
+            if changes.is_empty() {
                 continue;
             }
             if swept.expired.len() + swept.closed as usize >= SWEEP as usize {
                 swept.more = true;
                 break;
             }
+
             self.last = Some((snapshot.clone(), clock::now()));
             self.demote(Basis::Guess);
-            let (removed, _) = self.decide(&snapshot.key, clean)?;
+            let (removed, _) =
+                self.decide(&snapshot.key, |latest| plan_sweep(latest, &stale_waiters))?;
+
             let expired = rules::holders(&removed, snapshot.moment());
             swept.closed += (removed.len() - expired.len()) as u64;
-            swept.waiters += gone.len() as u64;
+            swept.waiters += stale_waiters.len() as u64;
             swept.expired.extend(expired);
         }
         Ok(swept)
