@@ -33,15 +33,21 @@ pub(super) struct Credentials {
 impl Credentials {
     /// Returns the credentials in `fields`: the main login first, then any fallback.
     fn of(fields: &Fields) -> Vec<Self> {
-        let one = |fields: &Fields| Self {
+        let mut all = vec![Self::main_login(fields)];
+        if let Some(fallback) = &fields.other_login {
+            all.push(Self::main_login(fallback));
+        }
+        all
+    }
+
+    fn main_login(fields: &Fields) -> Self {
+        Self {
             user: fields.get(Field::User).map(str::to_owned),
             password: fields
                 .get(Field::Password)
                 .map(|text| Secret::new(text.into())),
             per_host: fields.passwords.clone(),
-        };
-        let all = [fields].into_iter().chain(fields.other_login.as_deref());
-        all.map(one).collect()
+        }
     }
 }
 
@@ -72,13 +78,15 @@ impl Keyring {
     }
 
     pub(super) fn accepted(&self) -> Option<Credentials> {
-        let accepted = self.accepted.lock();
-        accepted.unwrap_or_else(PoisonError::into_inner).clone()
+        self.accepted
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     pub(super) fn set_accepted(&self, credentials: &Credentials) {
-        let accepted = self.accepted.lock();
-        *accepted.unwrap_or_else(PoisonError::into_inner) = Some(credentials.clone());
+        let mut accepted = self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        *accepted = Some(credentials.clone());
     }
 
     fn is_command(&self) -> bool {
@@ -89,11 +97,11 @@ impl Keyring {
     /// follow, because a rotation may reach the source before the server.
     pub(super) fn candidates(&self, limit: Option<Duration>) -> Result<Candidates, StoreError> {
         let is_fresh = self.accepted().is_none() && clock::now() - self.read_at < FRESH;
-        let source = self
-            .source
-            .as_ref()
-            .filter(|_| self.is_command() || !is_fresh);
-        self.candidates_after(source.map(|source| (source.read)(limit)))
+        let read = match &self.source {
+            Some(source) if source.is_command || !is_fresh => Some((source.read)(limit)),
+            _ => None,
+        };
+        self.candidates_after(read)
     }
 
     /// Like `candidates`, but uses the credentials that were read ahead. `None` if there are none.
@@ -115,6 +123,7 @@ impl Keyring {
             Some(Err(error)) => (Vec::new(), Some(error.to_string())),
             None => (self.initial.clone(), None),
         };
+
         let earlier = match accepted {
             Some(accepted) => {
                 if all.contains(&accepted) {
@@ -126,6 +135,7 @@ impl Keyring {
             // The process of `--while-pid` logs in for the first time long after the files were read.
             None => self.initial.clone(),
         };
+
         all.dedup();
         for credentials in earlier {
             if !all.contains(&credentials) {
@@ -168,15 +178,19 @@ impl RefusedLogins {
             .iter()
             .filter(|it| it.peer == peer)
             .partition(|it| it.has_login_followed);
-        let is_same = |refusal: &&&RefusedLogin| refusal.credentials == *credentials;
-        match in_a_row
-            .iter()
-            .find(is_same)
-            .or(in_a_row.get(REFUSALS_MAX - 1))
-        {
-            Some(refusal) => PasswordStatus::Resting(refusal.text.clone()),
-            None if earlier.iter().any(|it| is_same(&it)) => PasswordStatus::SecondChoice,
-            None => PasswordStatus::Untried,
+
+        if let Some(refusal) = in_a_row.iter().find(|it| it.credentials == *credentials) {
+            return PasswordStatus::Resting(refusal.text.clone());
+        }
+        // After this many refusals in a row, even a new password has to wait.
+        if let Some(refusal) = in_a_row.get(REFUSALS_MAX - 1) {
+            return PasswordStatus::Resting(refusal.text.clone());
+        }
+
+        if earlier.iter().any(|it| it.credentials == *credentials) {
+            PasswordStatus::SecondChoice
+        } else {
+            PasswordStatus::Untried
         }
     }
 

@@ -50,8 +50,12 @@ impl Dial<'_> {
     pub(crate) fn open(&self) -> Result<Stream, Failure> {
         let mut stream = self.open_plain()?;
         if self.server.tls.is_required() {
-            let client = self.server.tls.client(self.peer.host_name(), false);
-            stream.set_tls(client.map_err(|error| error::at_login(self.server, &error))?);
+            let client = self
+                .server
+                .tls
+                .client(self.peer.host_name(), false)
+                .map_err(|error| error::at_login(self.server, &error))?;
+            stream.set_tls(client);
         }
         Ok(stream)
     }
@@ -167,16 +171,19 @@ impl Dialer {
         let host = self.host;
         let count = self.server.address.count();
         self.leave();
+
         if let StoreError::Transient(text) = &error {
             self.writer_error = Some(text.clone());
         }
         let StoreError::ReadOnly(text) = error else {
             return error;
         };
+
         self.read_only.insert(host);
         if self.read_only.len() < count {
             return StoreError::Transient(self.writer_error.clone().unwrap_or(text));
         }
+
         self.read_only.clear();
         StoreError::ReadOnly(match count {
             1 => text,
@@ -199,12 +206,17 @@ impl Dialer {
         wait: impl FnOnce(&mut C) -> io::Result<T>,
     ) -> Result<Option<T>> {
         let may_sleep = self.sleeper.begin(connection.as_mut());
-        let result = may_sleep.then(|| wait(connection));
-        if self.sleeper.end() {
-            Ok(None)
+        let result = if may_sleep {
+            wait(connection).map(Some)
         } else {
-            result.transpose().map_err(|error| self.lost(&error))
+            Ok(None)
+        };
+
+        let is_cancelled = self.sleeper.end();
+        if is_cancelled {
+            return Ok(None);
         }
+        result.map_err(|error| self.lost(&error))
     }
 
     pub(crate) fn canceller(&self) -> Box<dyn Canceller> {
@@ -218,8 +230,10 @@ impl Dialer {
         mut kept: Option<C>,
         log_in: impl Fn(&Dial<'_>) -> Result<C, Failure>,
     ) -> Result<C> {
-        let kept = kept.take_if(|kept| !kept.as_mut().is_closed());
-        let mut connection = kept.map_or_else(|| self.connect(log_in), Ok)?;
+        let mut connection = match kept.take_if(|kept| !kept.as_mut().is_closed()) {
+            Some(open) => open,
+            None => self.connect(log_in)?,
+        };
         connection.as_mut().set_deadline(self.deadline);
         Ok(connection)
     }
@@ -238,6 +252,7 @@ impl Dialer {
                 self.server
             )));
         }
+
         *self.server.last_login() = None;
         if let Some(candidates) = self.server.keyring.candidates_read_ahead() {
             match self.connect_with(&candidates?, &log_in) {
@@ -246,8 +261,13 @@ impl Dialer {
                 result => return result,
             }
         }
+
         // Half of a holder's time is left for the login itself.
-        let limit = self.is_holding.then(|| (self.deadline - clock::now()) / 2);
+        let limit = if self.is_holding {
+            Some((self.deadline - clock::now()) / 2)
+        } else {
+            None
+        };
         let candidates = self.server.keyring.candidates(limit)?;
         self.connect_with(&candidates, &log_in)
     }
@@ -263,29 +283,31 @@ impl Dialer {
         } else {
             begun + self.limits.connect
         };
-        let log_in = |peer: Peer, host, deadline, call| {
-            let begun = clock::now();
+
+        let log_in_to_peer = |peer: Peer, host, deadline, call| {
+            let login_begun = clock::now();
             let connection = self.try_candidates(candidates, &peer, |server| {
-                let peer = peer.clone();
                 log_in(&Dial {
                     server,
-                    peer,
+                    peer: peer.clone(),
                     host,
                     deadline,
                     call,
                 })
             })?;
-            *self.server.last_login() = Some(begun..clock::now());
+            *self.server.last_login() = Some(login_begun..clock::now());
             Ok((connection, peer, host))
         };
+
         let mut failed_hosts = BTreeMap::new();
         let (connection, peer, host) = loop {
             failed_hosts.clear();
-            let reached = self.try_hosts(end - begun, end, &mut failed_hosts, log_in);
+            let reached = self.try_hosts(end - begun, end, &mut failed_hosts, log_in_to_peer);
             let Failure { error, cause } = match reached {
                 Ok(reached) => break reached,
                 Err(failure) => failure,
             };
+
             let pause = Duration::from_millis(fastrand::u64(50..150));
             let tries_again = match cause {
                 FailureKind::ConnectionReset => true,
@@ -297,6 +319,7 @@ impl Dialer {
             }
             clock::pause(pause);
         };
+
         self.host = host;
         self.failed_hosts = failed_hosts;
         // The operation's time limit was meant for an open connection.
@@ -323,19 +346,21 @@ impl Dialer {
         let refusals = &self.server.refusals;
         let mut order = Vec::from_iter(&candidates.all);
         order.sort_by_key(|it| refusals.standing(it, peer) == PasswordStatus::SecondChoice);
-        let mut refusal = None;
+
+        let mut first_refusal = None;
         for credentials in order {
             if let PasswordStatus::Resting(text) = refusals.standing(credentials, peer) {
-                refusal = refusal.or(Some(text));
+                first_refusal.get_or_insert(text);
                 continue;
             }
+
             match log_in(&self.server.with(credentials)) {
                 Err(Failure {
                     error: StoreError::Denied(text),
                     cause: FailureKind::Other,
                 }) => {
                     refusals.note(credentials, peer, &text);
-                    refusal = refusal.or(Some(text));
+                    first_refusal.get_or_insert(text);
                 }
                 Err(failure) => return Err(failure),
                 Ok(connection) => {
@@ -345,8 +370,12 @@ impl Dialer {
                 }
             }
         }
-        let parts = refusal.into_iter().chain(candidates.remark.clone());
-        Err(StoreError::Denied(Vec::from_iter(parts).join("; ")).into())
+
+        let parts: Vec<String> = first_refusal
+            .into_iter()
+            .chain(candidates.remark.clone())
+            .collect();
+        Err(StoreError::Denied(parts.join("; ")).into())
     }
 
     /// Tries each address of each host once. `log_in` gets the fields of a [`Dial`]. One host's
@@ -366,8 +395,7 @@ impl Dialer {
             }
             ServerAddress::Hosts(hosts) => hosts,
         };
-        // A host that drops packets must leave time for the others.
-        let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
+
         let mut last = Failure::from(error::at_connect(server, &io::ErrorKind::TimedOut.into()));
         let mut refusals = Vec::new();
         let mut replicas = BTreeSet::new();
@@ -375,7 +403,8 @@ impl Dialer {
             let index = (self.host + offset) % hosts.len();
             let later_hosts = hosts.len() - offset - 1;
             let host = &hosts[index];
-            let addresses = match look_up(host, share(later_hosts)) {
+
+            let addresses = match look_up(host, share_of_time(end, later_hosts)) {
                 Ok(addresses) => addresses,
                 Err(error) => {
                     last.error = error::at_look_up(&host.name, &error);
@@ -383,30 +412,36 @@ impl Dialer {
                     continue;
                 }
             };
+
             let mut refusal: Option<Failure> = None;
             for (tried, address) in addresses.iter().enumerate() {
                 let later_addresses = addresses.len() - tried - 1;
-                let share = share(later_addresses + later_hosts);
+                let share = share_of_time(end, later_addresses + later_hosts);
                 if share.is_zero() {
                     return Err(last);
                 }
+
                 // This limit stays with the connection, so it must not be too small.
                 let call = call.min(share.max(limit / 4));
                 let peer = Peer::Address(host.name.clone(), *address);
-                let login = log_in(peer, index, clock::now() + share, call);
-                if matches!(&login, Err(failure) if failure.cause == FailureKind::Replica) {
+                let failure = match log_in(peer, index, clock::now() + share, call) {
+                    Ok(connection) => return Ok(connection),
+                    Err(failure) => failure,
+                };
+
+                if failure.cause == FailureKind::Replica {
                     replicas.insert(index);
                 }
-                match login {
-                    Err(failure) if failure.is_retryable() => match failure.cause {
-                        // An earlier cause stays, because it may be a reason to try again.
-                        FailureKind::Replica | FailureKind::Other => last.error = failure.error,
-                        _ => last = failure,
-                    },
-                    Err(failure) => refusal = refusal.or(Some(failure)),
-                    done => return done,
+                if !failure.is_retryable() {
+                    refusal.get_or_insert(failure);
+                } else if matches!(failure.cause, FailureKind::Replica | FailureKind::Other) {
+                    // An earlier cause stays, because it may be a reason to try again.
+                    last.error = failure.error;
+                } else {
+                    last = failure;
                 }
             }
+
             failed_hosts.insert(index, refusal.as_ref().unwrap_or(&last).error.clone());
             refusals.extend(refusal);
         }
@@ -434,6 +469,7 @@ impl Dialer {
         let Some(refusal) = refusals.into_iter().min_by_key(is_mismatch) else {
             return last;
         };
+
         if all_hosts_refuse {
             return refusal;
         }
@@ -445,6 +481,7 @@ impl Dialer {
         if self.server.keyring.accepted().is_none() {
             return refusal;
         }
+
         if let StoreError::Unreachable(text) = &mut last.error {
             *text += &format!("; {}", refusal.error);
         }
@@ -452,17 +489,29 @@ impl Dialer {
     }
 }
 
+/// Divides the time until `end` evenly between this attempt and the later ones. A host that drops
+/// packets must leave time for the others.
+fn share_of_time(end: Tick, later_attempts: usize) -> Duration {
+    let attempts = u32::try_from(later_attempts + 1).unwrap_or(1);
+    (end - clock::now()) / attempts
+}
+
 /// Resolves a name on a thread that is abandoned after `limit`.
 fn look_up(host: &Host, limit: Duration) -> io::Result<Vec<SocketAddr>> {
     if let Ok(address) = host.name.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, host.port)]);
     }
-    let host = (host.name.clone(), host.port);
+
+    let name_and_port = (host.name.clone(), host.port);
     let (sender, receiver) = mpsc::sync_channel(1);
-    let resolver = thread::Builder::new().name("resolver".into());
-    resolver.spawn(move || sender.send(host.to_socket_addrs()))?;
-    let found = receiver.recv_timeout(limit);
-    let mut addresses: Vec<_> = found.map_err(|_| io::ErrorKind::TimedOut)??.collect();
+    thread::Builder::new()
+        .name("resolver".into())
+        .spawn(move || sender.send(name_and_port.to_socket_addrs()))?;
+    let Ok(resolved) = receiver.recv_timeout(limit) else {
+        return Err(io::ErrorKind::TimedOut.into());
+    };
+
+    let mut addresses: Vec<_> = resolved?.collect();
     // IPv4 first: servers listen there more often, and a name like `localhost` has both.
     addresses.sort_by_key(SocketAddr::is_ipv6);
     Ok(addresses)

@@ -70,8 +70,10 @@ impl Server {
 
     /// Returns the same server with the credentials of its last successful login, if any.
     pub(crate) fn as_last_accepted(&self) -> Self {
-        let accepted = self.keyring.accepted();
-        accepted.map_or_else(|| self.clone(), |credentials| self.with(&credentials))
+        match self.keyring.accepted() {
+            Some(credentials) => self.with(&credentials),
+            None => self.clone(),
+        }
     }
 
     /// Lets the next login send passwords that were refused a moment ago.
@@ -108,8 +110,9 @@ impl Server {
     /// Returns the start and end of the latest login, which all clones of this `Server` share.
     /// Holds `None` until that login has succeeded.
     pub(super) fn last_login(&self) -> MutexGuard<'_, Option<Range<Tick>>> {
-        let login = self.last_login.lock();
-        login.unwrap_or_else(PoisonError::into_inner)
+        self.last_login
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -189,25 +192,32 @@ impl Endpoint for ServerEndpoint {
     }
 
     fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {
-        let only = |host| -> (_, Box<dyn Endpoint>) {
-            let mut only = self.clone();
-            only.server = self.server.only(host);
-            only.server.is_examined = true;
-            (only.server.to_string(), Box::new(only))
+        let ServerAddress::Hosts(hosts) = &self.server.address else {
+            return Vec::new();
         };
-        match &self.server.address {
-            ServerAddress::Hosts(hosts) if !self.is_quorum => (0..hosts.len()).map(only).collect(),
-            _ => Vec::new(),
+        if self.is_quorum {
+            return Vec::new();
         }
+
+        let mut endpoints: Vec<(String, Box<dyn Endpoint>)> = Vec::new();
+        for host in 0..hosts.len() {
+            let mut endpoint = self.clone();
+            endpoint.server = self.server.only(host);
+            endpoint.server.is_examined = true;
+            endpoints.push((endpoint.server.to_string(), Box::new(endpoint)));
+        }
+        endpoints
     }
 
     fn overdue_at(&self, asked: Tick, timeout: Duration) -> Option<Tick> {
         if self.sql.is_none() {
             return Some(asked + timeout);
         }
+
         // A login takes about three round trips, and a call one or two.
         let login = self.server.last_login().clone()?;
-        Some(asked.max(login.end) + timeout.max(login.end - login.start))
+        let login_took = login.end - login.start;
+        Some(asked.max(login.end) + timeout.max(login_took))
     }
 
     fn offers(&self) -> Capabilities {

@@ -34,6 +34,7 @@ impl ServerAddress {
         let socket = fields.filled(Field::Socket);
         let protocol = fields.get(Field::Protocol).map(str::to_ascii_lowercase);
         let is_local = host.is_none_or(|host| host == "localhost");
+
         let wrong = |field, why: &str| Err(fields.wrong(field, &why));
         match (protocol.as_deref(), socket) {
             (Some("socket"), None) => wrong(Field::Protocol, "the socket path is missing"),
@@ -64,16 +65,21 @@ impl ServerAddress {
         Ok(Self::Socket(path.to_owned()))
     }
 
-    fn hosts(fields: &Fields, list: &str, port: u16) -> Result<Self, UrlError> {
-        let port = fields.get(Field::Port).map_or(Some(port), parse_port);
-        let port = port.ok_or_else(|| fields.wrong(Field::Port, &"not a number from 1 to 65535"));
+    fn hosts(fields: &Fields, list: &str, default_port: u16) -> Result<Self, UrlError> {
+        let port = match fields.get(Field::Port) {
+            Some(digits) => parse_port(digits)
+                .ok_or_else(|| fields.wrong(Field::Port, &"not a number from 1 to 65535"))?,
+            None => default_port,
+        };
+
         // Option files contain IPv6 addresses without brackets.
         let hosts = match list.parse::<Ipv6Addr>() {
-            Ok(_) => parse_hosts(&format!("[{list}]"), port?),
-            Err(_) => parse_hosts(list, port?),
+            Ok(_) => parse_hosts(&format!("[{list}]"), port),
+            Err(_) => parse_hosts(list, port),
         };
-        let hosts = hosts.map_err(|why| fields.wrong(Field::Host, &why))?;
-        Ok(Self::Hosts(hosts))
+        hosts
+            .map(Self::Hosts)
+            .map_err(|why| fields.wrong(Field::Host, &why))
     }
 
     /// Returns the number of hosts to choose from.

@@ -47,6 +47,7 @@ impl Stream {
                 socket
             }
         };
+
         let socket = Socket {
             inner,
             deadline,
@@ -118,11 +119,11 @@ impl Stream {
 /// whose queue is full keeps clients waiting.
 fn connect_unix(path: &str, limit: Duration) -> io::Result<TcpStream> {
     let flags = SockFlag::SOCK_CLOEXEC;
-    let unix = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
-    let unix = TcpStream::from(unix);
-    unix.set_write_timeout(Some(limit))?;
-    socket::connect(unix.as_raw_fd(), &UnixAddr::new(path)?)?;
-    Ok(unix)
+    let fd = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
+    let stream = TcpStream::from(fd);
+    stream.set_write_timeout(Some(limit))?;
+    socket::connect(stream.as_raw_fd(), &UnixAddr::new(path)?)?;
+    Ok(stream)
 }
 
 /// Makes a call with the time that is left, and again if it is interrupted. The kernel
@@ -157,8 +158,11 @@ impl Read for Socket {
             self.inner.set_read_timeout(Some(left))?;
             self.inner.read(into)
         })?;
-        let room = self.room.checked_sub(length as u64);
-        self.room = room.ok_or_else(|| io::Error::other("the answer is too long"))?;
+
+        self.room = self
+            .room
+            .checked_sub(length as u64)
+            .ok_or_else(|| io::Error::other("the answer is too long"))?;
         Ok(length)
     }
 }

@@ -42,6 +42,7 @@ impl UrlSyntax {
         let parts = split_checked(rest)?;
         let mut fields = self.before_query(parts)?;
         self.add_parameters(parts.query, &mut fields)?;
+
         for (field, text) in &fields {
             // All other fields appear in messages.
             if *field != Field::Password {
@@ -60,10 +61,12 @@ impl UrlSyntax {
             local if local == "localhost" => local,
             _ => Host::join(&hosts, ","),
         };
+
         let database = parts.relative_path();
         if database.contains('/') {
             return Err(hint("the database name must not contain an unencoded '/'"));
         }
+
         let mut fields = vec![
             (Field::Host, list),
             (Field::User, decode(parts.user())?),
@@ -82,10 +85,12 @@ impl UrlSyntax {
         for (place, pair) in numbered_pairs(query) {
             pairs.push((place, parse_pair(pair)?));
         }
+
         for (place, (name, value)) in pairs {
             let Some(field) = self.parameter(&name, || unknown_parameter(query, place))? else {
                 continue;
             };
+
             // If a parameter is repeated, the last value wins, for backward compatibility.
             let may_repeat = self.parameters.contains(&field);
             let has_other_value = fields
@@ -94,6 +99,7 @@ impl UrlSyntax {
             if has_other_value && !may_repeat {
                 return Err(format!("{} has two values: remove one", field.name()));
             }
+
             if field == Field::Socket {
                 fields.push((Field::Protocol, "socket".to_owned()));
             }
@@ -131,12 +137,16 @@ impl UrlSyntax {
             "allowpublickeyretrieval" => "getserverpublickey",
             other => other,
         };
-        let names = || self.parameters.iter().map(|field| field.name());
-        let known = names().find(|known| normalise(known) == name);
-        known.map(Field::named).ok_or_else(|| {
-            let names = Vec::from_iter(names()).join(", ");
-            format!("{}; supported are {names}", unknown())
-        })
+
+        let supported: Vec<_> = self.parameters.iter().map(|field| field.name()).collect();
+        match supported.iter().find(|known| normalise(known) == name) {
+            Some(known) => Ok(Field::named(known)),
+            None => Err(format!(
+                "{}; supported are {}",
+                unknown(),
+                supported.join(", ")
+            )),
+        }
     }
 }
 
@@ -150,6 +160,7 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     let UrlParts {
         login, hosts, path, ..
     } = parts;
+
     // ZooKeeper's paths arrive with their slashes encoded.
     let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
     let is_parameter = |part| Field::named(name_in(part)).is_some();
@@ -174,8 +185,10 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
 
 /// Returns each `NAME=VALUE` of a query with its place, by which a message may name it.
 pub(crate) fn numbered_pairs(query: &str) -> impl Iterator<Item = (usize, &str)> {
-    let pairs = query.split('&').enumerate();
-    pairs.filter(|(_, pair)| !pair.is_empty())
+    query
+        .split('&')
+        .enumerate()
+        .filter(|(_, pair)| !pair.is_empty())
 }
 
 /// Names the parameter at this place of a query, by its position if it may be part of a password.
@@ -186,6 +199,7 @@ pub(crate) fn unknown_parameter(query: &str, place: usize) -> String {
         .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
     let may_have_password =
         query.contains('@') || password_in_parameter(query.as_bytes()).is_some();
+
     if is_word && !may_have_password {
         return format!("unknown parameter '{name}'");
     }
@@ -219,31 +233,42 @@ impl fmt::Display for Host {
 
 impl Host {
     fn parse(text: &str, default_port: u16) -> Result<Self, String> {
-        let (name, after) = if let Some(inside) = text.strip_prefix('[') {
-            let parts = inside.split_once(']');
-            let (address, after) = parts.ok_or("']' is missing after an IPv6 address")?;
+        let (encoded_name, after) = Self::split_after_name(text)?;
+        let port = match after {
+            "" => default_port,
+            _ => after
+                .strip_prefix(':')
+                .and_then(parse_port)
+                .ok_or_else(|| hint("the port is not a number from 1 to 65535"))?,
+        };
+
+        let name = decode(encoded_name)?;
+        if name.is_empty() {
+            return Err("a host name is missing".into());
+        }
+        if name.contains(|c: char| c.is_whitespace() || c.is_control()) {
+            return Err("a host name must not contain spaces".into());
+        }
+        Ok(Self { name, port })
+    }
+
+    /// Splits `db:33` into `db` and `:33`, or `[::1]:33` into `::1` and `:33`.
+    fn split_after_name(text: &str) -> Result<(&str, &str), String> {
+        if let Some(inside) = text.strip_prefix('[') {
+            let (address, after) = inside
+                .split_once(']')
+                .ok_or("']' is missing after an IPv6 address")?;
             if address.parse::<Ipv6Addr>().is_err() {
                 return Err("the text in '[…]' is not an IPv6 address".into());
             }
-            (address, after)
-        } else if text.matches(':').count() > 1 {
+            return Ok((address, after));
+        }
+
+        if text.matches(':').count() > 1 {
             let why = "more than one ':' after the host; write an IPv6 address in '[…]'";
             return Err(hint(why));
-        } else {
-            text.split_at(text.find(':').unwrap_or(text.len()))
-        };
-        let port = match after {
-            "" => Some(default_port),
-            _ => after.strip_prefix(':').and_then(parse_port),
-        };
-        let port = port.ok_or_else(|| hint("the port is not a number from 1 to 65535"))?;
-        match decode(name)? {
-            name if name.is_empty() => Err("a host name is missing".into()),
-            name if name.contains(|c: char| c.is_whitespace() || c.is_control()) => {
-                Err("a host name must not contain spaces".into())
-            }
-            name => Ok(Self { name, port }),
         }
+        Ok(text.split_at(text.find(':').unwrap_or(text.len())))
     }
 
     pub(super) fn join(hosts: &[Self], separator: &str) -> String {
@@ -256,13 +281,17 @@ pub(super) fn parse_hosts(list: &str, default_port: u16) -> Result<Vec<Host>, St
     if list.is_empty() {
         return Ok(Vec::new());
     }
-    let hosts = list.split(',');
-    hosts.map(|host| Host::parse(host, default_port)).collect()
+    list.split(',')
+        .map(|host| Host::parse(host, default_port))
+        .collect()
 }
 
 pub(crate) fn parse_port(digits: &str) -> Option<u16> {
     let port = digits.parse().ok()?;
-    (port != 0 && !digits.starts_with('+')).then_some(port)
+    if port == 0 || digits.starts_with('+') {
+        return None;
+    }
+    Some(port)
 }
 
 fn name_in(pair: &str) -> &str {
