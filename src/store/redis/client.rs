@@ -2,30 +2,39 @@
 
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 
-use redis::{Cmd, Parser, Value, cmd};
+use redis::{Cmd, Parser, RedisError, Value, cmd};
 
 use super::error;
 use super::health::{self, RedisOptions};
 use crate::store::StoreError;
-use crate::store::net::{Dial, Failure, FailureKind, Stream};
+use crate::store::net::{Dial, Failure, FailureKind, Server, Stream};
 
 /// Sends commands, and returns an answer to each.
 pub(super) fn exchange(stream: &mut Stream, commands: &[Cmd]) -> io::Result<Vec<Value>> {
     let packed: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
     stream.write_all(&packed)?;
     stream.flush()?;
+
     // The parser would hide the cause of an error, such as a refused certificate.
     let mut stream = BufReader::new(stream);
     stream.fill_buf()?;
+
     // The parser may read ahead, so the same one has to read all answers.
     let mut parser = Parser::new();
-    let answers = commands.iter().map(|_| parser.parse_value(&mut stream));
-    let answers: Result<_, redis::RedisError> = answers.collect();
-    answers.map_err(|error| match (error.is_timeout(), error.is_io_error()) {
-        (true, _) => ErrorKind::TimedOut.into(),
-        (_, true) => io::Error::new(ErrorKind::UnexpectedEof, "the server has closed it"),
-        _ => io::Error::new(ErrorKind::InvalidData, "the response is not from Redis"),
-    })
+    commands
+        .iter()
+        .map(|_| parser.parse_value(&mut stream).map_err(io_error))
+        .collect()
+}
+
+fn io_error(error: RedisError) -> io::Error {
+    if error.is_timeout() {
+        ErrorKind::TimedOut.into()
+    } else if error.is_io_error() {
+        io::Error::new(ErrorKind::UnexpectedEof, "the server has closed it")
+    } else {
+        io::Error::new(ErrorKind::InvalidData, "the response is not from Redis")
+    }
 }
 
 /// Connects to a peer, and refuses one that cannot keep locks. Also returns its `run_id`.
@@ -35,6 +44,37 @@ pub(super) fn log_in(
 ) -> Result<(Stream, Option<String>), Failure> {
     let server = dial.server;
     let mut stream = dial.open()?;
+    let answers = exchange(&mut stream, &login_commands(server, options))
+        .map_err(|error| login_failure(error::unanswered(server, &error)))?;
+    let info = match answers.last() {
+        Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
+        _ => "".into(),
+    };
+
+    // Check `INFO` before the other answers, because a Sentinel also refuses `AUTH` and `SELECT`.
+    health::admit(dial, &info).map_err(|error| match error {
+        StoreError::Unreachable(_) if health::is_replica(&info) => Failure {
+            error,
+            cause: FailureKind::Replica,
+        },
+        error => login_failure(error),
+    })?;
+
+    // A user name without a password was sent as the password. Ignore its rejection if the server
+    // has answered `INFO`, because such a server needs no password.
+    let ignores_auth = server.user.is_some() && server.password.is_none() && !info.is_empty();
+    for answer in answers.iter().skip(usize::from(ignores_auth)) {
+        if let Value::ServerError(error) = answer {
+            return Err(login_failure(error::at_login(server, error)));
+        }
+    }
+
+    stream.set_logged_in();
+    Ok((stream, health::entry(&info, "run_id").map(str::to_owned)))
+}
+
+/// Returns `AUTH` and `SELECT` if they are needed, and then `INFO`.
+fn login_commands(server: &Server, options: RedisOptions) -> Vec<Cmd> {
     let mut commands = Vec::new();
     if server.user.is_some() || server.password.is_some() {
         // As with redis-cli, a single word before the `@` serves as the password.
@@ -44,35 +84,13 @@ pub(super) fn log_in(
         commands.push(cmd("SELECT").arg(options.database).clone());
     }
     commands.push(cmd("INFO"));
-    let failed = |error| Failure {
-        cause: match error {
-            StoreError::Transient(_) => FailureKind::Full,
-            _ => FailureKind::Other,
-        },
-        error,
+    commands
+}
+
+fn login_failure(error: StoreError) -> Failure {
+    let cause = match error {
+        StoreError::Transient(_) => FailureKind::Full,
+        _ => FailureKind::Other,
     };
-    let answers = exchange(&mut stream, &commands);
-    let answers = answers.map_err(|error| failed(error::unanswered(server, &error)))?;
-    let info = match answers.last() {
-        Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
-        _ => "".into(),
-    };
-    // Check `INFO` before the other answers, because a Sentinel also refuses `AUTH` and `SELECT`.
-    health::admit(dial, &info).map_err(|error| match error {
-        StoreError::Unreachable(_) if health::is_replica(&info) => Failure {
-            error,
-            cause: FailureKind::Replica,
-        },
-        error => failed(error),
-    })?;
-    // A user name without a password was sent as the password. Ignore its rejection if the server
-    // has answered `INFO`, because such a server needs no password.
-    let is_name = server.user.is_some() && server.password.is_none() && !info.is_empty();
-    for answer in answers.iter().skip(is_name.into()) {
-        if let Value::ServerError(error) = answer {
-            return Err(failed(error::at_login(server, error)));
-        }
-    }
-    stream.set_logged_in();
-    Ok((stream, health::entry(&info, "run_id").map(str::to_owned)))
+    Failure { error, cause }
 }

@@ -51,12 +51,14 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         let why = "two servers cannot outvote one: name three or five hosts";
         return Err(fields.wrong(Field::Quorum, &why));
     }
+
     let mut capabilities = DRIVER.capabilities;
     // Limit the TTL to `settle`, so that a lost lease has expired when the server grants again.
     capabilities.ttl[1] = match options.settle {
         Duration::ZERO => Ttl::MAX,
         settle => settle.clamp(Ttl::MIN, Ttl::MAX),
     };
+
     let open = move |server, limits| open(server, options, is_quorum, limits);
     let mut endpoint = ServerEndpoint::new("redis", server, capabilities, open);
     endpoint.is_quorum = is_quorum;
@@ -64,30 +66,40 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 }
 
 fn options(fields: &Fields) -> Result<RedisOptions, UrlError> {
-    let number = |field| {
-        let number = fields.filled(field).map_or(Ok(0), str::parse);
-        number.map_err(|_| fields.wrong(field, &"not a number"))
+    let settle = match fields.get(Settle) {
+        Some(text) => duration(text)
+            .map_err(|_| fields.wrong(Settle, &"not a duration, such as 60s or 0s"))?,
+        None => SETTLE,
     };
-    let settle = fields.get(Settle).map_or(Ok(SETTLE), duration);
     Ok(RedisOptions {
-        settle: settle.map_err(|_| fields.wrong(Settle, &"not a duration, such as 60s or 0s"))?,
-        database: number(Database)?,
-        replicas: number(Replicas)?,
+        settle,
+        database: number_or_zero(fields, Database)?,
+        replicas: number_or_zero(fields, Replicas)?,
     })
 }
 
+fn number_or_zero(fields: &Fields, field: Field) -> Result<u32, UrlError> {
+    let Some(text) = fields.filled(field) else {
+        return Ok(0);
+    };
+    text.parse()
+        .map_err(|_| fields.wrong(field, &"not a number"))
+}
+
 fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) -> Box<dyn Store> {
-    let open = |server, limits| KvStore::new(RedisBackend::new(server, options, limits));
     if !is_quorum {
-        return Box::new(open(server, limits));
+        return Box::new(KvStore::new(RedisBackend::new(server, options, limits)));
     }
-    let each = Limits {
+
+    let per_server = Limits {
         connect: limits.connect.min(QUORUM_LIMIT),
         call: limits.call.min(QUORUM_LIMIT),
         ..limits
     };
-    let stores = (0..server.address.count()).map(|host| open(server.only(host), each));
-    Box::new(Quorum::new(stores.collect(), limits.connect))
+    let stores = (0..server.address.count())
+        .map(|host| KvStore::new(RedisBackend::new(server.only(host), options, per_server)))
+        .collect();
+    Box::new(Quorum::new(stores, limits.connect))
 }
 
 #[cfg(test)]

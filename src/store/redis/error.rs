@@ -41,9 +41,12 @@ const MEANINGS: &[KnownRefusal] = &[
 
 fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
     let text = format!("{} {}", error.code(), error.details().unwrap_or_default());
-    let fits = |(words, ..): &&KnownRefusal| words.split('|').any(|words| text.contains(words));
-    let (_, kind, meaning) = MEANINGS.iter().find(fits)?;
-    Some(kind(format!("{subject} {meaning}")))
+    for (alternatives, kind, meaning) in MEANINGS {
+        if alternatives.split('|').any(|words| text.contains(words)) {
+            return Some(kind(format!("{subject} {meaning}")));
+        }
+    }
+    None
 }
 
 /// Returns the error for a message from the server.

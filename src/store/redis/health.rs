@@ -40,43 +40,45 @@ pub(super) fn is_replica(info: &str) -> bool {
 }
 
 fn connected_replicas(info: &str) -> u32 {
-    let count = entry(info, "connected_slaves").and_then(|count| count.parse().ok());
-    count.unwrap_or(0)
+    entry(info, "connected_slaves")
+        .and_then(|count| count.parse().ok())
+        .unwrap_or(0)
 }
 
 /// Refuses a server that does not keep what is written to it.
 pub(super) fn admit(Dial { server, peer, .. }: &Dial<'_>, info: &str) -> Result<(), StoreError> {
-    match evicts(info) {
-        _ if entry(info, "sentinel_masters").is_some() => Err(StoreError::Denied(format!(
+    if entry(info, "sentinel_masters").is_some() {
+        return Err(StoreError::Denied(format!(
             "{peer} is a Sentinel: name the primary and its replicas in the URL instead"
-        ))),
-        _ if server.is_examined => Ok(()),
-        _ if is_replica(info) => Err(StoreError::Unreachable(format!(
-            "{peer} is a replica, and no primary answers: check that the URL names all servers"
-        ))),
-        Some((policy, true)) => Err(StoreError::Denied(format!(
-            "{peer} may delete locks when it is full ({policy}): {NO_EVICTION}"
-        ))),
-        _ => Ok(()),
+        )));
     }
+    if server.is_examined {
+        return Ok(());
+    }
+
+    if is_replica(info) {
+        return Err(StoreError::Unreachable(format!(
+            "{peer} is a replica, and no primary answers: check that the URL names all servers"
+        )));
+    }
+    if let Some((policy, is_limited)) = evicts(info)
+        && is_limited
+    {
+        return Err(StoreError::Denied(format!(
+            "{peer} may delete locks when it is full ({policy}): {NO_EVICTION}"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the doctor's findings. `stops` says whether a failed snapshot stops all writes.
 pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Finding> {
-    let eviction = match evicts(info) {
-        None => Finding::fine("eviction", "noeviction"),
-        Some((policy, is_limited)) => {
-            let seen = format!("maxmemory-policy is {policy}");
-            let why = "with a memory limit, the server may delete locks";
-            let warning = Finding::warning("eviction", seen, why, NO_EVICTION);
-            warning.fail_if(is_limited, why, NO_EVICTION)
-        }
-    };
     let mut findings = vec![
-        eviction,
+        eviction(info),
         restarts(options.settle, info),
         replication(options.replicas, info),
     ];
+
     if entry(info, "aof_enabled") == Some("0") {
         let why = "after a crash, the server may have forgotten what --once and --order remember, \
                    and runs such a job again";
@@ -88,6 +90,7 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
             remedy,
         ));
     }
+
     if stops {
         let seen = "a snapshot that fails stops all writes";
         let why = "if the disk is full, no lease is renewed and all jobs are stopped";
@@ -95,6 +98,16 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
         findings.push(Finding::warning("snapshots", seen, why, remedy));
     }
     findings
+}
+
+fn eviction(info: &str) -> Finding {
+    let Some((policy, is_limited)) = evicts(info) else {
+        return Finding::fine("eviction", "noeviction");
+    };
+
+    let seen = format!("maxmemory-policy is {policy}");
+    let why = "with a memory limit, the server may delete locks";
+    Finding::warning("eviction", seen, why, NO_EVICTION).fail_if(is_limited, why, NO_EVICTION)
 }
 
 fn restarts(settle: Duration, info: &str) -> Finding {

@@ -64,6 +64,7 @@ impl RedisBackend {
                 new
             }
         };
+
         stream.set_deadline(self.dialer.deadline());
         Ok(stream)
     }
@@ -75,6 +76,7 @@ impl RedisBackend {
             self.open = None;
             self.dialer.lost(&error)
         })?;
+
         for (place, answer) in answers.iter().enumerate() {
             if let Value::ServerError(error) = answer {
                 let error = error::refused(&self.dialer.server, error);
@@ -108,18 +110,19 @@ impl RedisBackend {
     }
 
     fn snapshot_of(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
-        let cells: Option<_> = hash.iter().map(|(name, value)| cell(name, value)).collect();
-        Ok(Snapshot::new(
-            key,
-            now,
-            cells.ok_or_else(|| self.invalid())?,
-        ))
+        let mut cells = Vec::new();
+        for (name, value) in hash {
+            cells.push(cell(name, value).ok_or_else(|| self.invalid())?);
+        }
+        Ok(Snapshot::new(key, now, cells))
     }
 
     /// Returns a setting, which is empty if the account may not read it.
     fn setting(&mut self, name: &str) -> String {
-        let pair = self.ask::<(String, String)>(cmd("CONFIG").arg("GET").arg(name));
-        pair.unwrap_or_default().1
+        let (_name, value): (String, String) = self
+            .ask(cmd("CONFIG").arg("GET").arg(name))
+            .unwrap_or_default();
+        value
     }
 
     /// Returns the command that waits for the replicas.
@@ -148,17 +151,23 @@ impl RedisBackend {
         )))
     }
 
+    /// Reads a key again, and returns whether the server answers and is not closed to grants.
+    fn is_still_open(&mut self, snapshot: &Snapshot) -> bool {
+        self.change(snapshot, &[])
+            .is_ok_and(|(_, latest)| latest.closed.is_zero())
+    }
+
     /// Returns the `EVAL` command for `change.lua`. The arguments are documented in that file.
     fn script(&self, key: &Key, changes: &[CellChange]) -> Cmd {
-        let mut script = cmd("EVAL");
         let options = self.options;
-        script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
         let settle = to_millis(options.settle);
+        let mut script = cmd("EVAL");
+        script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
         script.arg((key.as_str(), settle, options.database, options.replicas));
-        let or_empty = |number: Option<u64>| number.map_or(String::new(), |n| n.to_string());
+
         for change in changes {
-            let keep = or_empty(change.keep.map(to_millis));
-            script.arg((change.name.to_string(), or_empty(change.expected)));
+            let keep = number_or_empty(change.keep.map(to_millis));
+            script.arg((change.name.to_string(), number_or_empty(change.expected)));
             match &change.to {
                 Mutation::Granted(text) => script.arg(("granted", text, keep, "", "")),
                 Mutation::New(text) => script.arg(("new", text, keep, "", "")),
@@ -172,6 +181,10 @@ impl RedisBackend {
         }
         script
     }
+}
+
+fn number_or_empty(number: Option<u64>) -> String {
+    number.map(|number| number.to_string()).unwrap_or_default()
 }
 
 /// Reads a cell as `change.lua` writes it.
@@ -213,19 +226,16 @@ impl KvBackend for RedisBackend {
             self.check_confirmations(answers.next(), "the lease")?;
 
             // The script has not seen a replica that joined during the wait.
-            let is_open = |(_, snapshot): Changed| snapshot.closed.is_zero();
-            if changes.iter().any(CellChange::grants)
-                && !self.change(snapshot, &[]).is_ok_and(is_open)
-            {
+            if changes.iter().any(CellChange::grants) && !self.is_still_open(snapshot) {
                 let server = &self.dialer.server;
                 let text = format!("{server} has changed during the grant: try again");
                 return Err(StoreError::Unavailable(text));
             }
         }
 
-        let snapshot = self.snapshot_of(snapshot.key.clone(), now, &hash)?;
-        let closed = millis(closed);
-        Ok((done, Snapshot { closed, ..snapshot }))
+        let mut after = self.snapshot_of(snapshot.key.clone(), now, &hash)?;
+        after.closed = millis(closed);
+        Ok((done, after))
     }
 
     fn await_replicas(&mut self) -> Result<()> {
@@ -248,21 +258,33 @@ impl KvBackend for RedisBackend {
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
-        let from = after.map_or_else(|| "-".to_owned(), |key| format!("({key}"));
+        let from = match after {
+            Some(key) => format!("({key}"),
+            None => "-".to_owned(),
+        };
         let (now, keys): (i64, BTreeMap<String, Hash>) =
             self.ask(cmd("EVAL").arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit))?;
-        let read = |(key, hash)| self.snapshot_of(Key::from_store(key), now, &hash);
-        keys.into_iter().map(read).collect()
+
+        keys.into_iter()
+            .map(|(key, hash)| self.snapshot_of(Key::from_store(key), now, &hash))
+            .collect()
     }
 
     fn sleep(&mut self, _: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
         let mut stream = self.stream()?;
-        let mut pop = cmd("BLPOP");
-        let seconds = format!("{:.3}", limit.as_secs_f64());
-        pop.arg(format!("dblock:bell:{waiter}")).arg(seconds);
         stream.set_deadline(self.dialer.deadline() + limit);
-        let sleep = |stream: &mut Stream| client::exchange(stream, &[pop]);
-        self.open = self.dialer.sleep(&mut stream, sleep)?.map(|_| stream);
+
+        let seconds = format!("{:.3}", limit.as_secs_f64());
+        let mut pop = cmd("BLPOP");
+        pop.arg(format!("dblock:bell:{waiter}")).arg(seconds);
+
+        let answer = self
+            .dialer
+            .sleep(&mut stream, |stream| client::exchange(stream, &[pop]))?;
+        // A cancelled sleep has no answer, and its connection is not used again.
+        if answer.is_some() {
+            self.open = Some(stream);
+        }
         Ok(())
     }
 
