@@ -38,8 +38,8 @@ impl Gateway {
 
     /// Sends a request, and returns the answer.
     pub(super) fn ask(&mut self, path: &str, request: &Value) -> Result<Body> {
-        let answer = self.try_ask(path, request)?;
-        answer.map_err(|refusal| error::refused(&self.dialer.server, &refusal))
+        self.try_ask(path, request)?
+            .map_err(|refusal| error::refused(&self.dialer.server, &refusal))
     }
 
     /// Sends a request, and returns the answer or the server's refusal.
@@ -51,19 +51,28 @@ impl Gateway {
         let kept = self.open.take().filter(|open| !open.stream.is_closed());
         let is_new = kept.is_none();
         let mut open = self.dialer.resume(kept, log_in)?;
-        let answer = open.ask(path, request);
-        let answer = answer.map_err(|error| self.dialer.lost(&error))?;
+        let answer = open
+            .ask(path, request)
+            .map_err(|error| self.dialer.lost(&error))?;
         self.clock = open.clock.or(self.clock);
+
         match &answer {
             // Retry on a new connection, which logs in again.
             Err(refusal) if refusal.is_old_login() && !is_new => {
                 return self.try_ask(path, request);
             }
             Err(refusal) if refusal.is_of_member() => self.dialer.leave(),
-            _ => self.open = open.stays.then_some(open),
+            _ if open.stays => self.open = Some(open),
+            _ => drop(open),
         }
-        let invalid = || StoreError::Unavailable(error::not_etcd(&self.dialer.server));
-        answer.transpose().ok_or_else(invalid)
+
+        match answer {
+            Ok(Some(body)) => Ok(Ok(body)),
+            Ok(None) => Err(StoreError::Unavailable(error::not_etcd(
+                &self.dialer.server,
+            ))),
+            Err(refusal) => Ok(Err(refusal)),
+        }
     }
 
     /// Watches keys until an event wakes the waiter, or for `limit`. The connection is then closed,
@@ -75,7 +84,9 @@ impl Gateway {
             Err(error) if is_timeout(&error) && clock::now() >= end => Ok(true),
             watched => watched,
         };
-        if self.dialer.sleep(&mut open, watch)? == Some(false) {
+
+        let is_ended_by_server = self.dialer.sleep(&mut open, watch)? == Some(false);
+        if is_ended_by_server {
             self.dialer.leave();
             return Err(error::watch_ended(&self.dialer.server));
         }
@@ -112,12 +123,18 @@ impl HttpConnection {
         let sent = clock::now();
         let response = self.post(path, json)?;
         let status = response.status;
-        let date = response.date.as_deref();
-        self.clock = date.and_then(|date| ServerClock::of(date, sent));
+        self.clock = response
+            .date
+            .as_deref()
+            .and_then(|date| ServerClock::of(date, sent));
+
         let (body, stays) = response.read(&mut self.stream)?;
         self.stays = stays;
-        let parse = || Ok(serde_json::from_slice(&body).ok());
-        Ok(GatewayError::of(status, &body).map_or_else(parse, Err))
+
+        if let Some(refusal) = GatewayError::of(status, &body) {
+            return Ok(Err(refusal));
+        }
+        Ok(Ok(serde_json::from_slice(&body).ok()))
     }
 
     /// Reads messages, a line each, until one of them wakes the waiter. Returns `false` if the
@@ -125,12 +142,14 @@ impl HttpConnection {
     fn watch(&mut self, request: &Value, end: Tick) -> io::Result<bool> {
         let mut response = self.post("watch", request)?;
         self.stream.set_deadline(end);
+
         let mut unread = Vec::new();
         while response.piece(&mut self.stream, &mut unread)? {
             while let Some(length) = unread.iter().position(|byte| *byte == b'\n') {
                 match watch::wakes(unread.drain(..=length).as_slice()) {
+                    Some(true) => return Ok(true),
                     Some(false) => {}
-                    woken => return Ok(woken.is_some()),
+                    None => return Ok(false),
                 }
             }
         }
@@ -143,39 +162,50 @@ impl HttpConnection {
 fn log_in(dial: &Dial<'_>) -> Result<HttpConnection, Failure> {
     let mut open = HttpConnection {
         stream: dial.open()?,
-        origin: match &dial.peer {
-            Peer::Address(name, address) if name.contains(':') => format!("http://{address}"),
-            Peer::Address(name, address) => format!("http://{name}:{}", address.port()),
-            Peer::Socket(_) => "http://localhost".to_owned(),
-        },
+        origin: origin(&dial.peer),
         headers: Vec::new(),
         clock: None,
         stays: true,
     };
+
     let broken = |error| error::at_login(dial.server, &error);
     // The caller's request has not been sent yet, so report that it was not executed.
     let refused = |refusal| match error::refused(dial.server, &refusal) {
         StoreError::Unavailable(text) => StoreError::Unreachable(text),
         error => error,
     };
+
     if let Some((name, password)) = dial.server.login() {
         let login = json!({"name": name, "password": password});
         let token = match open.ask("auth/authenticate", &login).map_err(broken)? {
             Err(refusal) if refusal.is_without_accounts() => None,
             answer => answer.map_err(refused)?.and_then(|body| body.token),
         };
-        let header = token.map(|token| ("authorization", Secret::new(token)));
-        open.headers.extend(header);
+        if let Some(token) = token {
+            open.headers.push(("authorization", Secret::new(token)));
+        }
     }
-    let probe = open.ask("kv/range", &json!({"key": encoded(keys::PREFIX)}));
-    let probe = probe.map_err(broken)?.map_err(refused)?;
+
+    let probe = open
+        .ask("kv/range", &json!({"key": encoded(keys::PREFIX)}))
+        .map_err(broken)?
+        .map_err(refused)?;
     if probe.is_none_or(|body| body.header.is_none()) {
         return Err(StoreError::Unreachable(error::not_etcd(dial.server)).into());
     }
+
     // With this header, a member without a leader refuses at once and ends its watches, which
     // leaves time to try other members. The login omits the header, to wait out an election.
     let header = ("grpc-metadata-hasleader", Secret::new("true".to_owned()));
     open.headers.push(header);
     open.stream.set_logged_in();
     Ok(open)
+}
+
+fn origin(peer: &Peer) -> String {
+    match peer {
+        Peer::Address(name, address) if name.contains(':') => format!("http://{address}"),
+        Peer::Address(name, address) => format!("http://{name}:{}", address.port()),
+        Peer::Socket(_) => "http://localhost".to_owned(),
+    }
 }

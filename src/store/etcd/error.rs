@@ -40,13 +40,15 @@ impl GatewayError {
     /// Returns the refusal in an answer, if it is one. A stream has its error in an object
     /// on its last line, possibly after it has begun with status 200.
     pub(super) fn of(status: u16, body: &[u8]) -> Option<Self> {
-        let last = body.trim_ascii().rsplit(|byte| *byte == b'\n').next()?;
-        if status == 200 && !last.starts_with(b"{\"error\"") {
+        let last_line = body.trim_ascii().rsplit(|byte| *byte == b'\n').next()?;
+        if status == 200 && !last_line.starts_with(b"{\"error\"") {
             return None;
         }
-        let all: Value = serde_json::from_slice(last).unwrap_or_default();
-        let inner = &all["error"];
-        let error = if inner.is_object() { inner } else { &all };
+
+        let json: Value = serde_json::from_slice(last_line).unwrap_or_default();
+        let nested = &json["error"];
+        let error = if nested.is_object() { nested } else { &json };
+
         let code = error["code"].as_i64().or(error["grpc_code"].as_i64());
         let text = String::from_utf8_lossy(body);
         Some(Self {
@@ -90,6 +92,7 @@ pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
     } else {
         "if it requires TLS, write etcds:// in place of etcd://"
     };
+
     let cause = FailureKind::of(error);
     let error = match error.kind() {
         UnexpectedEof | ConnectionReset => Unreachable(format!(
@@ -119,6 +122,7 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
     let denied = |what: &str| Denied(format!("{server} {what}"));
     let transient = |what: &str| Transient(format!("{server} {what}"));
     let no_login = |why| Denied(format!("cannot log in to {server}: {why}"));
+
     match refusal.code {
         UNAUTHENTICATED => no_login(
             "it rejects the token that it has just issued; give all members the same --auth-token",
@@ -179,8 +183,13 @@ fn trouble(server: &Server, refusal: &GatewayError) -> String {
     if let Some((_, what, advice)) = known.iter().find(|(part, ..)| refusal.says(part)) {
         return format!("{server} {what}: {advice}");
     }
-    let reason = refusal.message.trim_start_matches("etcdserver: ");
-    let reason: String = reason.chars().take(QUOTED).collect();
+
+    let reason: String = refusal
+        .message
+        .trim_start_matches("etcdserver: ")
+        .chars()
+        .take(QUOTED)
+        .collect();
     format!("{server} refuses a request with the reason {reason:?}: see its log, and {HEALTH}")
 }
 

@@ -8,23 +8,27 @@ use crate::store::{Finding, StoreError};
 
 /// Skips the checks that the account has no rights for.
 pub(super) fn examine(gateway: &mut Gateway) -> Result<Vec<Finding>, StoreError> {
-    let status = gateway.try_ask("maintenance/status", &json!({}))?;
-    let list = gateway.try_ask("cluster/member/list", &json!({}))?;
-    let members = list.map(|list| count(&list.members));
-    Ok(status.iter().flat_map(judge).chain(members).collect())
+    let mut findings = Vec::new();
+    if let Ok(status) = gateway.try_ask("maintenance/status", &json!({}))? {
+        findings.extend(judge(&status));
+    }
+    if let Ok(list) = gateway.try_ask("cluster/member/list", &json!({}))? {
+        findings.push(count(&list.members));
+    }
+    Ok(findings)
 }
 
 fn judge(status: &Body) -> Vec<Finding> {
-    let has = |alarm| status.errors.iter().any(|error| error.contains(alarm));
-    let space = if !has("NOSPACE") {
-        Finding::fine("space", "no alarm")
-    } else {
+    let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
+    let space = if is_full {
         Finding::failure(
             "space",
             "the alarm NOSPACE is raised",
             "the server is full: it grants and renews no lease",
             "compact and defragment it, then run 'etcdctl alarm disarm'",
         )
+    } else {
+        Finding::fine("space", "no alarm")
     };
     vec![Finding::fine("version", status.version.as_str()), space]
 }

@@ -3,7 +3,7 @@
 
 use std::io::{self, Read, Write};
 
-use ureq_proto::client::state::RecvBody;
+use ureq_proto::client::state::{RecvBody, RecvResponse};
 use ureq_proto::client::{Call, RecvBodyResult, RecvResponseResult, SendRequestResult};
 use ureq_proto::http::{Request, header};
 use ureq_proto::{BodyMode, Error};
@@ -30,45 +30,67 @@ pub(super) fn post(
     headers: &[(&str, Secret)],
     text: &str,
 ) -> io::Result<HttpResponse> {
-    let mut request = Request::post(url)
+    let call = send_request(stream, url, headers, text)?;
+    read_head(stream, call)
+}
+
+fn send_request(
+    stream: &mut impl Write,
+    url: &str,
+    headers: &[(&str, Secret)],
+    text: &str,
+) -> io::Result<Call<RecvResponse>> {
+    let mut builder = Request::post(url)
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::CONTENT_LENGTH, text.len());
     let mut room = HEAD + url.len() + text.len();
     for (name, value) in headers {
-        request = request.header(*name, value.reveal());
+        builder = builder.header(*name, value.reveal());
         room += value.reveal().len();
     }
-    let request = request.body(()).map_err(|_| io::ErrorKind::InvalidData)?;
+    let request = builder.body(()).map_err(|_| io::ErrorKind::InvalidData)?;
+
     let mut call = Call::new(request).map_err(invalid)?.proceed();
     let mut output = vec![0; room];
-    let head = call.write(&mut output).map_err(invalid)?;
+    let head_length = call.write(&mut output).map_err(invalid)?;
     let Some(SendRequestResult::SendBody(mut call)) = call.proceed().map_err(invalid)? else {
         return Err(io::ErrorKind::InvalidInput.into());
     };
-    let rest = &mut output[head..];
-    let (_, body) = call.write(text.as_bytes(), rest).map_err(invalid)?;
-    stream.write_all(&output[..head + body])?;
+    let (_, body_length) = call
+        .write(text.as_bytes(), &mut output[head_length..])
+        .map_err(invalid)?;
+
+    stream.write_all(&output[..head_length + body_length])?;
     stream.flush()?;
-    let mut call = call.proceed().ok_or(io::ErrorKind::InvalidInput)?;
+    call.proceed().ok_or(io::ErrorKind::InvalidInput.into())
+}
+
+fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result<HttpResponse> {
     let mut input = Vec::new();
     let answer = loop {
         let (used, answer) = call.try_response(&input, false).map_err(invalid)?;
         input.drain(..used);
-        match answer {
-            Some(answer) => break answer,
-            None if used > 0 => {}
-            None if receive(stream, &mut input)? => {}
-            None => return Err(io::ErrorKind::UnexpectedEof.into()),
+        if let Some(answer) = answer {
+            break answer;
+        }
+        if used == 0 && !receive(stream, &mut input)? {
+            return Err(io::ErrorKind::UnexpectedEof.into());
         }
     };
-    let date = answer.headers().get(header::DATE);
+
+    let date = answer
+        .headers()
+        .get(header::DATE)
+        .and_then(|date| date.to_str().ok())
+        .map(str::to_owned);
+    let body = match call.proceed() {
+        Some(RecvResponseResult::RecvBody(body)) => Some(body),
+        _ => None,
+    };
     Ok(HttpResponse {
         status: answer.status().as_u16(),
-        date: date.and_then(|date| Some(date.to_str().ok()?.to_owned())),
-        body: match call.proceed() {
-            Some(RecvResponseResult::RecvBody(body)) => Some(body),
-            _ => None,
-        },
+        date,
+        body,
         input,
     })
 }
@@ -94,9 +116,14 @@ impl HttpResponse {
             let (used, length) = body.read(&self.input, &mut piece).map_err(invalid)?;
             self.input.drain(..used);
             to.extend(&piece[..length]);
-            if length > 0 || (body.can_proceed() && !ends_with_connection) {
-                return Ok(length > 0);
+
+            if length > 0 {
+                return Ok(true);
             }
+            if body.can_proceed() && !ends_with_connection {
+                return Ok(false);
+            }
+
             if used == 0 && !receive(stream, &mut self.input)? {
                 return if ends_with_connection {
                     Ok(false)
@@ -112,6 +139,7 @@ impl HttpResponse {
     pub(super) fn read(mut self, stream: &mut impl Read) -> io::Result<(Vec<u8>, bool)> {
         let mut all = Vec::new();
         while self.piece(stream, &mut all)? {}
+
         let stays = match self.body.and_then(Call::<RecvBody>::proceed) {
             Some(RecvBodyResult::Cleanup(call)) => !call.must_close_connection(),
             _ => false,

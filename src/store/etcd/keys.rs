@@ -61,31 +61,42 @@ pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
     let mut keys: BTreeMap<&str, Vec<Cell>> = BTreeMap::new();
     let mut timers = BTreeMap::new();
     for pair in pairs {
-        let parts = str::from_utf8(&pair.key).unwrap_or_default();
         // Another program may use the same prefix.
-        let Some((key, part)) = parts.strip_prefix(PREFIX).and_then(|p| p.split_once('\0')) else {
+        let Some((key, part)) = split(&pair.key) else {
             continue;
         };
+
         let cells = keys.entry(key).or_default();
         let id = pair.lease;
-        let timer = |seconds| Countdown { id, seconds };
         if let Ok(name) = part.parse() {
             let timer = match name {
                 // `live:` sorts before `slot:`.
                 Name::Slot(slot) => timers.remove(&(key, slot)),
-                Name::Waiter(_) => Some(timer(WAITER_FORGOTTEN.as_secs())),
+                Name::Waiter(_) => Some(Countdown {
+                    id,
+                    seconds: WAITER_FORGOTTEN.as_secs(),
+                }),
             };
             cells.push(cell(name, pair, timer));
         } else if let Some(Ok(slot)) = part.strip_prefix("live:").map(str::parse)
             && id != 0
         {
-            let seconds = String::from_utf8_lossy(&pair.value).parse();
-            timers.insert((key, slot), timer(seconds.unwrap_or(0)));
+            let seconds = String::from_utf8_lossy(&pair.value).parse().unwrap_or(0);
+            timers.insert((key, slot), Countdown { id, seconds });
         }
     }
-    let snapshot_of =
-        |(key, cells): (&str, _)| Snapshot::new(Key::from_store(key.to_owned()), now, cells);
-    keys.into_iter().map(snapshot_of).collect()
+
+    keys.into_iter()
+        .map(|(key, cells)| Snapshot::new(Key::from_store(key.to_owned()), now, cells))
+        .collect()
+}
+
+/// Splits `dblock/nightly\0slot:0` into `nightly` and `slot:0`.
+fn split(etcd_key: &[u8]) -> Option<(&str, &str)> {
+    str::from_utf8(etcd_key)
+        .ok()?
+        .strip_prefix(PREFIX)?
+        .split_once('\0')
 }
 
 /// Returns the value of a cell. A new cell is written with the mark 0, because its real mark is the
@@ -100,13 +111,17 @@ fn cell(name: Name, pair: &KeyValue, timer: Option<Countdown>) -> Cell {
     let mut parts = value.splitn(4, ' ');
     let mut next = || parts.next().unwrap_or_default();
     let mark = next().parse().unwrap_or(0);
+    let made_at = next().parse().unwrap_or(0);
+    let renewed_at = next().parse().unwrap_or(0);
+    let text = next().to_owned();
+
     Cell {
         name,
         mark: if mark == 0 { pair.mod_revision } else { mark },
         version: pair.mod_revision,
-        made_at: next().parse().unwrap_or(0),
-        renewed_at: next().parse().unwrap_or(0),
-        text: next().to_owned(),
+        made_at,
+        renewed_at,
+        text,
         timer,
         stored: pair.value.clone(),
     }

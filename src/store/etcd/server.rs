@@ -32,25 +32,31 @@ impl EtcdBackend {
     /// Returns the key in the answer to a range, or to a transaction that ends with one.
     fn snapshot_of(&self, key: &Key, mut body: Body) -> Snapshot {
         let now = self.0.now();
-        let revision = body.header.map(|header| header.revision);
-        let range = body.responses.pop().and_then(|last| last.response_range);
-        let snapshot = keys::read(&range.map_or(body.kvs, |range| range.kvs), now).pop();
-        let snapshot = snapshot.unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
-        Snapshot {
-            revision,
-            ..snapshot
-        }
+        let pairs = match body.responses.pop().and_then(|last| last.response_range) {
+            Some(range) => range.kvs,
+            None => body.kvs,
+        };
+
+        let mut snapshot = keys::read(&pairs, now)
+            .pop()
+            .unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
+        snapshot.revision = body.header.map(|header| header.revision);
+        snapshot
     }
 
     /// Gets the lease for an action. An existing one is replaced unless `reuse` is set.
     fn lease(&mut self, action: LeaseAction, reuse: bool) -> Result<Option<Countdown>> {
         let seconds = match action {
             LeaseAction::Keep | LeaseAction::End(_) => return Ok(None),
-            LeaseAction::Renew(lease) if reuse && self.keep_alive(lease)? => {
-                return Ok(Some(lease));
+            LeaseAction::New(seconds) => seconds,
+            LeaseAction::Renew(lease) => {
+                if reuse && self.keep_alive(lease)? {
+                    return Ok(Some(lease));
+                }
+                lease.seconds
             }
-            LeaseAction::Renew(Countdown { seconds, .. }) | LeaseAction::New(seconds) => seconds,
         };
+
         let request = json!({"TTL": seconds.to_string()});
         let id = self.0.ask("lease/grant", &request)?.id;
         Ok(Some(Countdown { id, seconds }))
@@ -65,8 +71,10 @@ impl EtcdBackend {
     fn commit(&mut self, snapshot: &Snapshot, changes: &[CellChange], reuse: bool) -> Result<Body> {
         let mut leased = Vec::new();
         for change in changes {
-            leased.push((change, self.lease(action(change, snapshot), reuse)?));
+            let lease = self.lease(action(change, snapshot), reuse)?;
+            leased.push((change, lease));
         }
+
         let request = txn(snapshot, self.0.now(), &leased);
         match self.0.try_ask("kv/txn", &request)? {
             // The server may not know a lease that it has just extended.
@@ -74,6 +82,19 @@ impl EtcdBackend {
                 self.commit(snapshot, changes, false)
             }
             answer => answer.map_err(|refusal| error::refused(&self.0.dialer.server, &refusal)),
+        }
+    }
+
+    /// Revokes the etcd leases that these changes have given up. Short leases are left to expire.
+    /// A long lease expires too if revoking it fails.
+    fn revoke_long_leases(&mut self, snapshot: &Snapshot, changes: &[CellChange]) {
+        for change in changes {
+            if let LeaseAction::End(Some(lease)) = action(change, snapshot)
+                && lease.seconds > WAITER_FORGOTTEN.as_secs()
+            {
+                let id = json!({"ID": lease.id.to_string()});
+                self.0.try_ask("lease/revoke", &id).ok();
+            }
         }
     }
 }
@@ -98,6 +119,7 @@ impl KvBackend for EtcdBackend {
             let range = self.0.ask("kv/range", &keys::all_of(&snapshot.key))?;
             return Ok((false, self.snapshot_of(&snapshot.key, range)));
         }
+
         // Only a clean-up exceeds `CHANGES`. Its changes are independent, so they can be split.
         let (changes, rest) = changes.split_at(changes.len().min(CHANGES));
         let answer = self.commit(snapshot, changes, true)?;
@@ -106,15 +128,8 @@ impl KvBackend for EtcdBackend {
         if !done {
             return Ok((false, after));
         }
-        for change in changes {
-            // Short leases are left to expire. A long lease expires too if revoking it fails.
-            if let LeaseAction::End(Some(lease)) = action(change, snapshot)
-                && lease.seconds > WAITER_FORGOTTEN.as_secs()
-            {
-                let id = json!({"ID": lease.id.to_string()});
-                self.0.try_ask("lease/revoke", &id).ok();
-            }
-        }
+
+        self.revoke_long_leases(snapshot, changes);
         if rest.is_empty() {
             Ok((true, after))
         } else {
@@ -125,6 +140,7 @@ impl KvBackend for EtcdBackend {
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
         let mut request = keys::all_after(after);
         request["limit"] = json!(PAIRS);
+
         let mut pairs: Vec<KeyValue> = Vec::new();
         loop {
             let range = self.0.ask("kv/range", &request)?;
@@ -133,13 +149,16 @@ impl KvBackend for EtcdBackend {
                 return Err(StoreError::Unavailable(text.to_owned()));
             }
             pairs.extend(range.kvs);
+
             let all = keys::read(&pairs, self.0.now());
             // The last key may not be complete.
             if !range.more || all.len() > limit as usize {
                 return Ok(all.into_iter().take(limit as usize).collect());
             }
-            let last = pairs.last().map(|pair| &pair.key[..]);
-            request["key"] = json!(encoded([last.unwrap_or_default(), b"\0"].concat()));
+
+            // The smallest key after the last one is that key with a zero byte appended.
+            let last_key = pairs.last().map(|pair| &pair.key[..]).unwrap_or_default();
+            request["key"] = json!(encoded([last_key, b"\0"].concat()));
         }
     }
 

@@ -26,6 +26,7 @@ pub(super) fn action(change: &CellChange, snapshot: &Snapshot) -> LeaseAction {
     };
     let seconds = lasts.map(|lasts| to_millis(lasts).div_ceil(1000).max(1));
     let old = snapshot.cell(&change.name).and_then(|cell| cell.timer);
+
     match (&change.to, seconds, old) {
         (Mutation::Removed, ..) | (_, None, _) => LeaseAction::End(old),
         (Mutation::Rewritten(_), ..) => LeaseAction::Keep,
@@ -55,19 +56,25 @@ pub(super) fn txn(
         if let Some(old) = old {
             compare.push(json!({"key": key, "target": "VALUE", "value": encoded(&old.stored)}));
         }
-        let new = change.apply(old, 0, now);
-        let value = new.map(|new| keys::value(new.mark, new.made_at, new.renewed_at, &new.text));
+
+        let value = change
+            .apply(old, 0, now)
+            .map(|new| keys::value(new.mark, new.made_at, new.renewed_at, &new.text));
         let Name::Slot(slot) = change.name else {
             success.push(write(&key, value, lease));
             continue;
         };
         success.push(write(&key, value, None));
-        if lease.is_some() || matches!(action(change, snapshot), LeaseAction::End(Some(_))) {
-            let key = encoded(keys::of_lease(&snapshot.key, slot));
+
+        // A slot's cell outlives its etcd lease, which is attached to a second key instead.
+        let ends_lease = matches!(action(change, snapshot), LeaseAction::End(Some(_)));
+        if lease.is_some() || ends_lease {
+            let lease_key = encoded(keys::of_lease(&snapshot.key, slot));
             let seconds = lease.map(|lease| lease.seconds.to_string());
-            success.push(write(&key, seconds, lease));
+            success.push(write(&lease_key, seconds, lease));
         }
     }
+
     let read = json!({"request_range": keys::all_of(&snapshot.key)});
     success.push(read.clone());
     json!({"compare": compare, "success": success, "failure": [read]})

@@ -29,14 +29,20 @@ pub(super) fn wakes(line: &[u8]) -> Option<bool> {
     if message.error.is_some() || (watched.canceled && watched.compact_revision == 0) {
         return None;
     }
-    let revisions = |part: &'static str| {
-        let pairs = watched.events.iter().map(|event| &event.kv);
-        let pairs = pairs.filter(move |pair| String::from_utf8_lossy(&pair.key).contains(part));
-        pairs.map(|pair| pair.mod_revision)
-    };
-    let only_renews = revisions("\0slot:").all(|slot| revisions("\0live:").any(|at| at == slot));
-    let deletes = |event: &KeyEvent| event.r#type == "DELETE";
-    Some(watched.canceled || !only_renews || watched.events.iter().any(deletes))
+
+    let events = &watched.events;
+    let only_renews = revisions(events, "\0slot:")
+        .all(|slot| revisions(events, "\0live:").any(|live| live == slot));
+    let deletes = events.iter().any(|event| event.r#type == "DELETE");
+    Some(watched.canceled || !only_renews || deletes)
+}
+
+/// Returns the revisions of the events whose key contains `part`.
+fn revisions(events: &[KeyEvent], part: &str) -> impl Iterator<Item = u64> {
+    events
+        .iter()
+        .filter(move |event| String::from_utf8_lossy(&event.kv.key).contains(part))
+        .map(|event| event.kv.mod_revision)
 }
 
 #[cfg(test)]
