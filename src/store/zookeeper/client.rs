@@ -52,18 +52,22 @@ impl ZkSession {
     /// Connects if necessary, and resumes the session unless it has expired. All sessions use the
     /// dialer's current host, because a lease has no time to wait twice for a host that hangs.
     pub(super) fn connect(&mut self, dialer: &mut Dialer, root: &str) -> Result<()> {
-        let is_gone =
-            |open: &mut ZkConnection| open.host != dialer.host() || open.stream.is_closed();
-        self.open.take_if(is_gone);
+        if let Some(open) = &self.open
+            && (open.host != dialer.host() || open.stream.is_closed())
+        {
+            self.open = None;
+        }
         if let Some(open) = &mut self.open {
             open.has_event = false;
             return Ok(());
         }
+
         let known = self.known.as_ref();
         let (open, welcome) = dialer.connect(|dial| match self.greet(dial, root, known)? {
             (_, expired) if expired.timeout <= 0 => self.greet(dial, root, None),
             resumed => Ok(resumed),
         })?;
+
         if known.is_some_and(|known| known.session != welcome.session) {
             self.forget();
         }
@@ -85,24 +89,35 @@ impl ZkSession {
             last: 0,
             has_event: false,
         };
-        let failed = |was_sent| move |error| error::at_login(dial.server, &error, was_sent);
+
         let timeout = i32::try_from(self.asked.as_millis()).unwrap_or(i32::MAX);
         let mut hello = wire::hello(timeout, known);
+
         // Send the previous login too: ZooKeeper accepts any password, and the nodes' ACLs may
         // still require the previous password.
         let previous = dial.server.as_last_accepted();
-        let mut logins = Vec::from_iter(dial.server.login().into_iter().chain(previous.login()));
+        let mut logins: Vec<_> = dial
+            .server
+            .login()
+            .into_iter()
+            .chain(previous.login())
+            .collect();
         logins.dedup();
         for (user, password) in &logins {
             hello.extend(wire::login(user, password));
         }
-        open.send(&hello).map_err(failed(false))?;
-        let welcome = open.welcome().map_err(failed(true))?;
+        open.send(&hello)
+            .map_err(|error| error::at_login(dial.server, &error, false))?;
+
+        let unanswered = |error| error::at_login(dial.server, &error, true);
+        let welcome = open.welcome().map_err(unanswered)?;
         if welcome.timeout > 0 {
             for _ in &logins {
-                error::check(dial.server, root, open.reply().map_err(failed(true))?.code)?;
+                let reply = open.reply().map_err(unanswered)?;
+                error::check(dial.server, root, reply.code)?;
             }
         }
+
         open.stream.set_logged_in();
         Ok((open, welcome))
     }
@@ -115,11 +130,19 @@ impl ZkSession {
         root: &str,
         requests: &[Op],
     ) -> Result<Vec<OpResult>> {
-        let closed = || net::lost(&dialer.server, &io::ErrorKind::NotConnected.into());
-        let mut open = self.open.take().ok_or_else(closed)?;
+        let Some(mut open) = self.open.take() else {
+            return Err(net::lost(
+                &dialer.server,
+                &io::ErrorKind::NotConnected.into(),
+            ));
+        };
+
         open.stream.set_deadline(dialer.deadline());
-        let replies = open.exchange(requests, dialer.server.login().is_some());
-        let replies = replies.map_err(|error| dialer.lost(&error))?;
+        let has_login = dialer.server.login().is_some();
+        let replies = open
+            .exchange(requests, has_login)
+            .map_err(|error| dialer.lost(&error))?;
+
         for reply in &replies {
             if let Err(error) = error::check(&dialer.server, root, reply.code) {
                 match reply.code {
@@ -131,6 +154,7 @@ impl ZkSession {
                 return Err(error);
             }
         }
+
         self.open = Some(open);
         Ok(replies)
     }
@@ -141,7 +165,9 @@ impl ZkSession {
         let heartbeat = self.length() / 3;
         if let Some(mut open) = self.open.take() {
             let slept = dialer.sleep(&mut open, |open| open.sleep(end, heartbeat))?;
-            self.open = slept.map(|()| open);
+            if slept.is_some() {
+                self.open = Some(open);
+            }
         }
         Ok(())
     }
@@ -229,6 +255,7 @@ impl ZkConnection {
             packets.extend(request.packet(self.last, has_login));
         }
         self.send(&packets)?;
+
         let mut replies = Vec::new();
         while let Some(next) = numbers.get(replies.len()) {
             match self.reply()? {
@@ -246,12 +273,12 @@ impl ZkConnection {
         while !self.has_event && clock::now() < end {
             self.stream.set_deadline(end.min(clock::now() + heartbeat));
             match self.reply() {
-                Err(error) if !is_timeout(&error) => return Err(error),
                 Ok(_) => {}
-                Err(_) => {
+                Err(error) if is_timeout(&error) => {
                     self.stream.set_deadline(clock::now() + heartbeat);
                     self.send(&wire::ping())?;
                 }
+                Err(error) => return Err(error),
             }
         }
         Ok(())

@@ -51,18 +51,21 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
 
 /// Returns the parent of all of dblock's nodes: empty, or `/` and a path.
 fn root(fields: &Fields) -> Result<String, UrlError> {
-    let path = fields.get(Field::Database).unwrap_or_default();
-    let path = path.trim_matches('/');
-    let is_name = |name: &str| !matches!(name, "" | "." | "..");
-    match path {
-        "" => Ok(String::new()),
-        // The path is not quoted, because it may be part of a password.
-        _ if path.contains('@') || !path.split('/').all(is_name) => {
-            let why = "the path after the host is not the path of a node";
-            Err(fields.wrong(Field::Database, &why))
-        }
-        _ => Ok(format!("/{path}")),
+    let path = fields
+        .get(Field::Database)
+        .unwrap_or_default()
+        .trim_matches('/');
+    if path.is_empty() {
+        return Ok(String::new());
     }
+
+    let has_invalid_name = path.split('/').any(|name| matches!(name, "" | "." | ".."));
+    if path.contains('@') || has_invalid_name {
+        // The path is not quoted, because it may be part of a password.
+        let why = "the path after the host is not the path of a node";
+        return Err(fields.wrong(Field::Database, &why));
+    }
+    Ok(format!("/{path}"))
 }
 
 #[cfg(test)]

@@ -9,14 +9,21 @@ const USUAL: Duration = Duration::from_secs(30);
 
 /// Judges the text of `/zookeeper/config`, and the longest session that the server allows.
 pub(super) fn findings(config: Option<String>, longest: Duration) -> Vec<Finding> {
-    let ensemble = config.map(|text| Finding::of_voters("ensemble", voters(&text)));
-    ensemble.into_iter().chain([sessions(longest)]).collect()
+    let mut findings = Vec::new();
+    if let Some(config) = config {
+        findings.push(Finding::of_voters("ensemble", voters(&config)));
+    }
+    findings.push(sessions(longest));
+    findings
 }
 
 /// Counts the servers that vote. A standalone server lists none, and counts as one.
 fn voters(config: &str) -> usize {
-    let votes = |line: &&str| line.starts_with("server.") && !line.contains(":observer");
-    config.lines().filter(votes).count().max(1)
+    config
+        .lines()
+        .filter(|line| line.starts_with("server.") && !line.contains(":observer"))
+        .count()
+        .max(1)
 }
 
 fn sessions(longest: Duration) -> Finding {

@@ -32,8 +32,9 @@ pub(super) fn group(root: &str, key: &Key) -> String {
 
 /// Returns the paths of all group nodes, the parents of the cells.
 pub(super) fn groups(root: &str) -> Vec<String> {
-    let groups = (0..GROUPS).map(|number| format!("{root}{BASE}/{number:02x}"));
-    groups.collect()
+    (0..GROUPS)
+        .map(|number| format!("{root}{BASE}/{number:02x}"))
+        .collect()
 }
 
 /// Returns the path of a cell.
@@ -52,17 +53,8 @@ pub(super) fn parse(node: &str) -> Option<(Key, Name)> {
 /// Reads the cell in a node: when it was made, when it was renewed, and its text. `-` stands for
 /// the time of the write, which only the server knows. Another program's data is read as text only.
 pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
-    let time = |time: &str, own| match time {
-        "-" => Some(own),
-        time => time.parse().ok(),
-    };
-    let mut parts = node.splitn(3, ' ');
-    let mut parts = || {
-        let made_at = time(parts.next()?, stat.created_at)?;
-        let renewed_at = time(parts.next()?, stat.changed_at)?;
-        Some((made_at, renewed_at, parts.next()?))
-    };
-    let (made_at, renewed_at, text) = parts().unwrap_or((stat.created_at, stat.changed_at, node));
+    let (made_at, renewed_at, text) =
+        split_times(node, stat).unwrap_or((stat.created_at, stat.changed_at, node));
     Cell {
         name,
         text: text.to_owned(),
@@ -75,48 +67,84 @@ pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
     }
 }
 
-/// Returns the requests that make a change to the cell at this path. `keeps` says whether
-/// the session that sends them has the lease's node already.
+/// Splits a node's text, `MADE RENEWED TEXT`. Returns `None` if it has another form.
+fn split_times<'a>(node: &'a str, stat: &NodeStat) -> Option<(i64, i64, &'a str)> {
+    let mut parts = node.splitn(3, ' ');
+    let made_at = parse_time(parts.next()?, stat.created_at)?;
+    let renewed_at = parse_time(parts.next()?, stat.changed_at)?;
+    Some((made_at, renewed_at, parts.next()?))
+}
+
+fn parse_time(text: &str, written_at: i64) -> Option<i64> {
+    match text {
+        "-" => Some(written_at),
+        _ => text.parse().ok(),
+    }
+}
+
+/// Returns the requests that make a change to the cell at this path. `owns_held` says whether
+/// the session that sends them already has the lease's node, `PATH/held`.
 pub(super) fn requests(
     path: &str,
     old: Option<&Cell>,
     change: &CellChange,
-    keeps: bool,
+    owns_held: bool,
 ) -> Vec<Op> {
     let is_lease = change.lease.is_some();
+    let was_held = old.is_some_and(|cell| cell.timer.is_some());
     let held = format!("{path}/held");
-    let set = |text| Some(Op::Set(path.to_owned(), text, None));
-    // The write to the cell's node, and whether the lease's node is deleted and created.
-    let (write, deletes, creates) = match (&change.to, old) {
+
+    let mut requests = Vec::new();
+    match (&change.to, old) {
         (Mutation::Granted(text) | Mutation::New(text), _) => {
+            if was_held {
+                requests.push(Op::Delete(held.clone()));
+            }
+            if old.is_some() {
+                requests.push(Op::Delete(path.to_owned()));
+            }
+
             let mode = match change.name {
                 Name::Waiter(_) => Ephemeral,
                 Name::Slot(_) => Persistent,
             };
-            let create = Op::Create(path.to_owned(), format!("- - {text}"), mode);
-            (Some(create), true, is_lease)
+            requests.push(Op::Create(path.to_owned(), format!("- - {text}"), mode));
+            if is_lease {
+                requests.push(Op::Create(held, String::new(), Ephemeral));
+            }
         }
         (Mutation::Renewed(text), Some(old)) => {
-            let write = set(format!("{} - {text}", old.made_at));
-            (write, !keeps || !is_lease, is_lease && !keeps)
+            let keeps_held = is_lease && owns_held;
+            if was_held && !keeps_held {
+                requests.push(Op::Delete(held.clone()));
+            }
+
+            let node = format!("{} - {text}", old.made_at);
+            requests.push(Op::Set(path.to_owned(), node, None));
+            if is_lease && !owns_held {
+                requests.push(Op::Create(held, String::new(), Ephemeral));
+            }
         }
         (Mutation::Rewritten(text), Some(old)) => {
-            let write = set(format!("{} {} {text}", old.made_at, old.renewed_at));
-            (write, !is_lease, false)
+            if was_held && !is_lease {
+                requests.push(Op::Delete(held));
+            }
+
+            let node = format!("{} {} {text}", old.made_at, old.renewed_at);
+            requests.push(Op::Set(path.to_owned(), node, None));
         }
-        (Mutation::Removed, _) => (None, true, false),
+        (Mutation::Removed, _) => {
+            if was_held {
+                requests.push(Op::Delete(held));
+            }
+            if old.is_some() {
+                requests.push(Op::Delete(path.to_owned()));
+            }
+        }
         // Such changes are refused before they get here.
-        (Mutation::Restored(..), _) | (_, None) => return Vec::new(),
-    };
-    let was_held = old.is_some_and(|cell| cell.timer.is_some());
-    let is_replaced = old.is_some() && !matches!(write, Some(Op::Set(..)));
-    let requests = [
-        (deletes && was_held).then(|| Op::Delete(held.clone())),
-        is_replaced.then(|| Op::Delete(path.to_owned())),
-        write,
-        creates.then(|| Op::Create(held, String::new(), Ephemeral)),
-    ];
-    requests.into_iter().flatten().collect()
+        (Mutation::Restored(..), _) | (_, None) => {}
+    }
+    requests
 }
 
 /// Returns the key after a transaction with these changes. `group` is the node above the cells.
@@ -128,6 +156,7 @@ pub(super) fn after(mut snapshot: Snapshot, changes: &[CellChange], group: &Node
         snapshot.cells.retain(|cell| cell.name != change.name);
         snapshot.cells.extend(new);
     }
+
     Snapshot {
         revision: Some(group.version.into()),
         ..Snapshot::new(snapshot.key, now, snapshot.cells)
@@ -136,11 +165,14 @@ pub(super) fn after(mut snapshot: Snapshot, changes: &[CellChange], group: &Node
 
 /// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
 pub(super) fn watched_cells<'a>(snapshot: &'a Snapshot, waiter: &Owner) -> Vec<&'a Cell> {
-    let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if !is_state_slot(slot));
-    let slots = || snapshot.cells.iter().filter(is_slot).collect();
+    if let Some(ahead) = snapshot.ahead_of(waiter) {
+        return vec![ahead];
+    }
     snapshot
-        .ahead_of(waiter)
-        .map_or_else(slots, |next| vec![next])
+        .cells
+        .iter()
+        .filter(|cell| matches!(cell.name, Name::Slot(slot) if !is_state_slot(slot)))
+        .collect()
 }
 
 #[cfg(test)]

@@ -42,9 +42,29 @@ pub(super) struct ZooKeeperBackend {
 }
 
 /// Returns the length of the session for a change that grants or renews a lease.
-fn lease(change: &CellChange) -> Option<Duration> {
-    let starts = matches!(change.to, Mutation::Granted(_) | Mutation::Renewed(_));
-    starts.then_some(change.lease?.min(LONGEST))
+fn session_length(change: &CellChange) -> Option<Duration> {
+    match change.to {
+        Mutation::Granted(_) | Mutation::Renewed(_) => Some(change.lease?.min(LONGEST)),
+        _ => None,
+    }
+}
+
+/// Returns whether a session has this length, if one is given, and owns no lease outside `paths`.
+fn session_fits(session: &ZkSession, paths: &[String], length: Option<Duration>) -> bool {
+    if let Some((owned, _)) = &session.lease
+        && !paths.contains(owned)
+    {
+        return false;
+    }
+    length.is_none_or(|length| session.asked == length)
+}
+
+/// Returns whether the answer to an [`Op::Watch`] shows a cell as it was read: its node still
+/// exists, and its child `held` has neither gone nor appeared.
+fn is_as_seen(reply: &OpResult, cell: &Cell) -> bool {
+    reply
+        .names()
+        .is_some_and(|children| children.is_empty() == cell.timer.is_none())
 }
 
 impl ZooKeeperBackend {
@@ -65,9 +85,10 @@ impl ZooKeeperBackend {
 
     /// Unwraps a part of a response.
     fn valid<T>(&self, part: Option<T>) -> Result<T> {
-        let server = &self.dialer.server;
-        let text = || format!("{server} sent an invalid response: see its log");
-        part.ok_or_else(|| StoreError::Unavailable(text()))
+        part.ok_or_else(|| {
+            let server = &self.dialer.server;
+            StoreError::Unavailable(format!("{server} sent an invalid response: see its log"))
+        })
     }
 
     /// Runs `call` in a session that may change the cells at these paths, and has this length.
@@ -77,18 +98,19 @@ impl ZooKeeperBackend {
         length: Option<Duration>,
         call: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
-        let fits = |session: &mut ZkSession| {
-            let mut owned = session.lease.iter();
-            owned.all(|(path, _)| paths.contains(path))
-                && length.is_none_or(|length| session.asked == length)
-        };
-        let idle = Some(self.dialer.limits.idle).filter(|idle| !idle.is_zero());
-        let holding = self.holding.take_if(fits);
-        match holding.or_else(|| self.general.take_if(fits)) {
-            Some(session) => self.session = session,
-            None => self.session.asked = length.or(idle).unwrap_or(SHORT).min(LONGEST),
+        let fits = |session: &mut ZkSession| session_fits(session, paths, length);
+        if let Some(session) = self.holding.take_if(fits) {
+            self.session = session;
+        } else if let Some(session) = self.general.take_if(fits) {
+            self.session = session;
+        } else {
+            let idle = self.dialer.limits.idle;
+            let default_length = if idle.is_zero() { SHORT } else { idle };
+            self.session.asked = length.unwrap_or(default_length).min(LONGEST);
         }
+
         let answer = call(self);
+
         let session = mem::take(&mut self.session);
         if session.lease.is_some() {
             self.holding = Some(session);
@@ -141,33 +163,62 @@ impl ZooKeeperBackend {
     /// Reads cells. A key whose cells were just deleted gets an empty snapshot, because a short
     /// page would look like the end of the list.
     fn read_cells(&mut self, keys: NodesByKey) -> Result<Vec<Snapshot>> {
-        let nodes = keys.values().flatten();
-        let mut requests: Vec<_> = nodes.map(|(path, _)| Op::Get(path.clone())).collect();
-        let count = requests.len();
-        let sent = clock::now();
-        let mut replies = Vec::new();
-        if count > 0 {
-            let is_old = |clock: LeaderClock| sent - clock.answered >= CLOCK_KEPT;
-            requests.extend(self.clock.is_none_or(is_old).then(|| self.stamp()));
-            replies = self.ask(&requests)?;
-        }
-        if let Some(stamped) = replies.get(count) {
-            self.set_clock(&self.valid(stamped.stat())?, sent);
-        }
-        let mut replies = replies.iter();
-        let snapshots = keys.into_iter().map(|(key, nodes)| {
+        let mut replies = self.get_nodes(&keys)?.into_iter();
+
+        let mut snapshots = Vec::new();
+        for (key, nodes) in keys {
             let mut cells = Vec::new();
-            let found = nodes.into_iter().zip(&mut replies);
-            for ((_, name), reply) in found.filter(|(_, reply)| reply.code == 0) {
-                let (text, stat) = self.valid(reply.node())?;
-                cells.push(nodes::cell(name, &text, &stat));
+            for ((_, name), reply) in nodes.into_iter().zip(&mut replies) {
+                if reply.code == 0 {
+                    let (text, stat) = self.valid(reply.node())?;
+                    cells.push(nodes::cell(name, &text, &stat));
+                }
             }
-            let latest = cells.iter().map(|cell| cell.renewed_at.max(cell.made_at));
-            let latest = latest.max().unwrap_or(0);
-            let now = self.clock.map(|leader| leader.time(clock::now(), latest));
-            Ok(Snapshot::new(key, now.unwrap_or(latest), cells))
-        });
-        snapshots.collect()
+            snapshots.push(Snapshot::new(key, self.leader_time(&cells), cells));
+        }
+        Ok(snapshots)
+    }
+
+    /// Returns the answers to an [`Op::Get`] of each node, in order. If the leader's clock is unknown
+    /// or was read too long ago, one more request at the end reads it.
+    fn get_nodes(&mut self, keys: &NodesByKey) -> Result<Vec<OpResult>> {
+        let mut requests: Vec<_> = keys
+            .values()
+            .flatten()
+            .map(|(path, _)| Op::Get(path.clone()))
+            .collect();
+        let node_count = requests.len();
+        let sent = clock::now();
+        if node_count == 0 {
+            return Ok(Vec::new());
+        }
+
+        let needs_clock = self
+            .clock
+            .is_none_or(|clock| sent - clock.answered >= CLOCK_KEPT);
+        if needs_clock {
+            requests.push(self.stamp());
+        }
+
+        let replies = self.ask(&requests)?;
+        if let Some(stamped) = replies.get(node_count) {
+            let stat = self.valid(stamped.stat())?;
+            self.set_clock(&stat, sent);
+        }
+        Ok(replies)
+    }
+
+    /// Returns the leader's time, or the latest time in these cells if its clock was never read.
+    fn leader_time(&self, cells: &[Cell]) -> i64 {
+        let latest = cells
+            .iter()
+            .map(|cell| cell.renewed_at.max(cell.made_at))
+            .max()
+            .unwrap_or(0);
+        match self.clock {
+            Some(leader) => leader.time(clock::now(), latest),
+            None => latest,
+        }
     }
 
     /// Reads a key. Its revision is the version of its group, if that exists.
@@ -176,29 +227,33 @@ impl ZooKeeperBackend {
         // Read the version first, so that any later change is detected.
         let requests = [Op::Sync, Op::Get, Op::Children].map(|op| op(group.clone()));
         let replies = self.ask(&requests)?;
+
         let mut revision = None;
         let mut nodes = None;
         if replies[1..].iter().all(|reply| reply.code == 0) {
-            revision = Some(self.valid(replies[1].node())?.1.version.into());
+            let (_, stat) = self.valid(replies[1].node())?;
+            revision = Some(stat.version.into());
             nodes = self.by_key(&[group], &replies[2..])?.remove(key);
         }
-        let only = [(key.clone(), nodes.unwrap_or_default())];
-        let snapshot = self.read_cells(only.into())?.remove(0);
-        Ok(Snapshot {
-            revision,
-            ..snapshot
-        })
+
+        let keys = NodesByKey::from([(key.clone(), nodes.unwrap_or_default())]);
+        let mut snapshot = self.read_cells(keys)?.remove(0);
+        snapshot.revision = revision;
+        Ok(snapshot)
     }
 
     /// Creates a node. Its ancestors are touched only if they are missing, because the user may
     /// have no rights on them.
     fn create(&mut self, path: &str) -> Result<()> {
-        let create = || Op::Create(path.to_owned(), String::new(), CreateMode::Persistent);
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
-        while self.ask(&[create()])?[0].code == error::NO_NODE && !parent.is_empty() {
+        loop {
+            let request = Op::Create(path.to_owned(), String::new(), CreateMode::Persistent);
+            let lacks_parent = self.ask(&[request])?[0].code == error::NO_NODE;
+            if !lacks_parent || parent.is_empty() {
+                return Ok(());
+            }
             self.create(parent)?;
         }
-        Ok(())
     }
 
     /// Makes all changes if no other client has changed the key's group since it was read. Returns
@@ -209,31 +264,42 @@ impl ZooKeeperBackend {
         let session = &mut self.session;
         let group = nodes::group(root, &snapshot.key);
         let Some(Ok(version)) = snapshot.revision.map(i32::try_from) else {
-            return self.create(&group).map(|()| None);
+            self.create(&group)?;
+            return Ok(None);
         };
+
         // Connect first: the session's timeout and lease are valid only if it has not expired.
         session.connect(dialer, root)?;
-        if changes.iter().filter_map(lease).max() > Some(session.length()) {
+        if let Some(needed) = changes.iter().filter_map(session_length).max()
+            && needed > session.length()
+        {
             return Err(error::too_short(&dialer.server, session.length()));
         }
+
         let mut parts = vec![Op::Set(group, String::new(), Some(version))];
         for change in changes {
             let path = nodes::path(root, &snapshot.key, &change.name);
             let old = snapshot.cell(&change.name);
-            let keeps = old.is_some_and(|old| session.lease == Some((path.clone(), old.version)));
-            parts.extend(nodes::requests(&path, old, change, keeps));
+            let owns_held =
+                old.is_some_and(|old| session.lease == Some((path.clone(), old.version)));
+            parts.extend(nodes::requests(&path, old, change, owns_held));
         }
+
         let sent = clock::now();
         // Without reconnecting, because these requests fit only this session.
         let replies = session.send(dialer, root, &[Op::Multi(parts)])?;
         let stat = match self.valid(replies[0].multi())? {
             Ok(stat) => stat,
-            Err(code) => return error::check(&self.dialer.server, &self.root, code).map(|()| None),
+            Err(code) => {
+                error::check(&self.dialer.server, &self.root, code)?;
+                return Ok(None);
+            }
         };
         self.set_clock(&stat, sent);
+
         for change in changes {
             let path = nodes::path(&self.root, &snapshot.key, &change.name);
-            if lease(change).is_some() {
+            if session_length(change).is_some() {
                 self.session.lease = Some((path, stat.changed.cast_unsigned()));
             } else if change.lease.is_none() {
                 self.session.lease.take_if(|(owned, _)| *owned == path);
@@ -256,19 +322,25 @@ impl KvBackend for ZooKeeperBackend {
     }
 
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
-        let path = |change: &CellChange| nodes::path(&self.root, &snapshot.key, &change.name);
-        let paths: Vec<String> = changes.iter().map(path).collect();
+        let paths: Vec<String> = changes
+            .iter()
+            .map(|change| nodes::path(&self.root, &snapshot.key, &change.name))
+            .collect();
+        let length = changes.iter().filter_map(session_length).max();
         // A ZooKeeper snapshot is never `closed`, so a lost lease is never restored.
         let restores = changes
             .iter()
-            .any(|one| matches!(one.to, Mutation::Restored(..)));
-        self.within(&paths, changes.iter().filter_map(lease).max(), |cells| {
+            .any(|change| matches!(change.to, Mutation::Restored(..)));
+
+        self.within(&paths, length, |cells| {
             cells.session.connect(&mut cells.dialer, &cells.root)?;
             // A server that has lost the session may have lost its data too. It then reuses version
             // numbers, so another holder's lock could match the expected version.
-            if mem::take(&mut cells.session.was_lost) || changes.is_empty() || restores {
+            let was_lost = mem::take(&mut cells.session.was_lost);
+            if was_lost || changes.is_empty() || restores {
                 return Ok((false, cells.read(&snapshot.key)?));
             }
+
             let mut snapshot = match snapshot.basis {
                 Basis::Guess => cells.read(&snapshot.key)?,
                 Basis::Remembered | Basis::Current => snapshot.clone(),
@@ -278,6 +350,7 @@ impl KvBackend for ZooKeeperBackend {
                 if let Some(group) = cells.commit(&snapshot, changes)? {
                     return Ok((true, nodes::after(snapshot, changes, &group)));
                 }
+
                 if clock::now() >= cells.dialer.deadline() {
                     let server = &cells.dialer.server;
                     let text = format!("other clients keep changing nodes of {server}");
@@ -293,24 +366,38 @@ impl KvBackend for ZooKeeperBackend {
         let groups = nodes::groups(&self.root);
         let mut requests = vec![Op::Sync(self.base())];
         requests.extend(groups.iter().cloned().map(Op::Children));
+
         self.within(&[], None, |cells| {
             let replies = cells.ask(&requests)?;
-            let keys = cells.by_key(&groups, &replies[1..])?.into_iter();
-            let keys = keys.filter(|(key, _)| Some(key) > after);
-            cells.read_cells(keys.take(limit as usize).collect())
+            let page = cells
+                .by_key(&groups, &replies[1..])?
+                .into_iter()
+                .filter(|(key, _)| Some(key) > after)
+                .take(limit as usize)
+                .collect();
+            cells.read_cells(page)
         })
     }
 
     fn sleep(&mut self, snapshot: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
         let awaited = nodes::watched_cells(snapshot, waiter);
-        let watch = |cell: &&Cell| Op::Watch(nodes::path(&self.root, &snapshot.key, &cell.name));
-        let watches: Vec<Op> = awaited.iter().map(watch).collect();
-        // A node may have gone since it was seen.
-        let is_there = |(reply, cell): (&OpResult, &Cell)| {
-            reply.names().map(|names| names.is_empty()) == Some(cell.timer.is_none())
-        };
+        let watches: Vec<Op> = awaited
+            .iter()
+            .map(|cell| Op::Watch(nodes::path(&self.root, &snapshot.key, &cell.name)))
+            .collect();
+
         self.within(&[], None, |cells| {
-            if !watches.is_empty() && cells.ask(&watches)?.iter().zip(awaited).all(is_there) {
+            if watches.is_empty() {
+                return Ok(());
+            }
+
+            let replies = cells.ask(&watches)?;
+            // A node may have gone since it was seen.
+            let is_unchanged = replies
+                .iter()
+                .zip(awaited)
+                .all(|(reply, cell)| is_as_seen(reply, cell));
+            if is_unchanged {
                 cells.session.sleep(&mut cells.dialer, limit)?;
             }
             Ok(())
@@ -325,12 +412,15 @@ impl KvBackend for ZooKeeperBackend {
                 cells.create(&cells.base())?;
                 reply = cells.ask(&[cells.stamp()])?.remove(0);
             }
-            let stat = Some(reply)
-                .filter(|reply| reply.code == 0)
-                .and_then(|reply| reply.stat());
-            Ok(stat
-                .inspect(|stat| cells.set_clock(stat, sent))
-                .map(|stat| stat.changed_at))
+
+            if reply.code != 0 {
+                return Ok(None);
+            }
+            let Some(stat) = reply.stat() else {
+                return Ok(None);
+            };
+            cells.set_clock(&stat, sent);
+            Ok(Some(stat.changed_at))
         })
     }
 
@@ -338,6 +428,7 @@ impl KvBackend for ZooKeeperBackend {
         self.session.asked = LONGEST;
         let replies = self.ask(&[Op::Get("/zookeeper/config".to_owned())]);
         let longest = mem::take(&mut self.session).length();
+
         let config = replies?[0].node().map(|(text, _)| text);
         Ok(examine::findings(config, longest))
     }

@@ -93,8 +93,9 @@ impl Encoder {
     }
 
     fn text(self, bytes: impl AsRef<[u8]>) -> Self {
-        let length = i32::try_from(bytes.as_ref().len());
-        self.int(length.unwrap_or(i32::MAX)).raw(bytes.as_ref())
+        let bytes = bytes.as_ref();
+        let length = i32::try_from(bytes.len()).unwrap_or(i32::MAX);
+        self.int(length).raw(bytes)
     }
 
     /// Writes a request without its number.
@@ -107,8 +108,13 @@ impl Encoder {
                 } else {
                     ("world", "anyone")
                 };
-                let node = self.text(path).text(text);
-                node.int(1).int(31).text(scheme).text(id).int(*mode as i32)
+                self.text(path)
+                    .text(text)
+                    .int(1)
+                    .int(31)
+                    .text(scheme)
+                    .text(id)
+                    .int(*mode as i32)
             }
             Op::Delete(path) => self.text(path).int(-1),
             Op::Set(path, text, version) => self.text(path).text(text).int(version.unwrap_or(-1)),
@@ -116,11 +122,13 @@ impl Encoder {
             Op::Watch(path) => self.text(path).flag(true),
             Op::Sync(path) => self.text(path),
             Op::Multi(parts) => {
-                let parts = parts.iter().fold(self, |packet, part| {
+                let mut packet = self;
+                for part in parts {
                     let head = packet.int(part.operation()).flag(false).int(-1);
-                    head.request(part, has_login)
-                });
-                parts.int(-1).flag(true).int(-1)
+                    packet = head.request(part, has_login);
+                }
+                // A head with the flag set ends the list.
+                packet.int(-1).flag(true).int(-1)
             }
         }
     }
@@ -145,24 +153,42 @@ impl Op {
 
     /// Returns the packet of a request with this number.
     pub(super) fn packet(&self, number: i32, has_login: bool) -> Vec<u8> {
-        let head = Encoder::default().int(number).int(self.operation());
-        head.request(self, has_login).finish()
+        Encoder::default()
+            .int(number)
+            .int(self.operation())
+            .request(self, has_login)
+            .finish()
     }
 }
 
 /// Returns the packet that opens a session, or resumes a known one.
 pub(super) fn hello(timeout: i32, known: Option<&Welcome>) -> Vec<u8> {
-    let (session, password) =
-        known.map_or((0, &[0; 16][..]), |known| (known.session, &known.password));
-    let hello = Encoder::default().int(0).long(0).int(timeout).long(session);
+    let (session, password) = match known {
+        Some(known) => (known.session, known.password.as_slice()),
+        None => (0, [0; 16].as_slice()),
+    };
+
     // A read-only server cannot keep locks.
-    hello.text(password).flag(false).finish()
+    let accepts_read_only = false;
+    Encoder::default()
+        .int(0)
+        .long(0)
+        .int(timeout)
+        .long(session)
+        .text(password)
+        .flag(accepts_read_only)
+        .finish()
 }
 
 /// Returns the packet that logs in.
 pub(super) fn login(user: &str, password: &str) -> Vec<u8> {
-    let login = Encoder::default().int(AUTH).int(100).int(0).text("digest");
-    login.text(format!("{user}:{password}")).finish()
+    Encoder::default()
+        .int(AUTH)
+        .int(100)
+        .int(0)
+        .text("digest")
+        .text(format!("{user}:{password}"))
+        .finish()
 }
 
 /// Returns the packet that keeps a session alive.
@@ -178,12 +204,16 @@ pub(super) fn close() -> Vec<u8> {
 /// Takes the first packet out of what was read, if it is complete. A negative length is
 /// an error.
 pub(super) fn take_packet(read: &mut Vec<u8>) -> Result<Option<Vec<u8>>, ()> {
-    let Some(length) = read.first_chunk() else {
+    let Some(prefix) = read.first_chunk() else {
         return Ok(None);
     };
-    let length = usize::try_from(i32::from_be_bytes(*length)).map_err(drop)?;
-    let is_complete = read.len() >= 4 + length;
-    Ok(is_complete.then(|| read.drain(..4 + length).skip(4).collect()))
+    let length = usize::try_from(i32::from_be_bytes(*prefix)).map_err(drop)?;
+    if read.len() < 4 + length {
+        return Ok(None);
+    }
+
+    let packet = read.drain(..4 + length).skip(4).collect();
+    Ok(Some(packet))
 }
 
 /// The unread part of a packet.
@@ -220,8 +250,11 @@ impl<'a> Decoder<'a> {
             created_at: stat.long()?,
             changed_at: stat.long()?,
             version: stat.int()?,
-            // Skip `cversion`, `aversion`, `ephemeralOwner` and `dataLength`.
-            children: stat.take(4 + 4 + 8 + 4).and(stat.int())?,
+            children: {
+                // Skip `cversion`, `aversion`, `ephemeralOwner` and `dataLength`.
+                stat.take(4 + 4 + 8 + 4)?;
+                stat.int()?
+            },
         })
     }
 }
@@ -274,11 +307,13 @@ impl OpResult {
         if self.code != 0 {
             return Some(Err(self.code));
         }
+
         let mut body = Decoder(&self.body);
         loop {
             let kind = body.int()?;
             let is_end = body.take(1)? != [0];
             body.int()?;
+
             match kind {
                 5 => return body.stat().map(Ok),
                 -1 if !is_end => match body.int()? {
