@@ -29,11 +29,7 @@ impl Address {
     /// Returns an error, without any secret in it, if the scheme is unknown or not in
     /// this build, or if the rest does not fit the scheme.
     pub fn read(url: &str, origin: &str) -> Result<Self, UrlError> {
-        // `echo` adds a newline to a secret or variable.
-        let url = url.strip_suffix('\n').unwrap_or(url);
-        let url = url.strip_suffix('\r').unwrap_or(url);
-        let url = url.trim_start_matches(is_padding);
-        let url = url.strip_prefix("jdbc:").unwrap_or(url);
+        let url = trim_url(url);
         if url.starts_with(['"', '\'']) {
             return Err(UrlError::new(
                 "it begins with a quote: remove the quotes, which 'docker --env-file' and similar \
@@ -42,27 +38,27 @@ impl Address {
         }
         let converted = keywords::to_url(url).transpose().map_err(UrlError::new)?;
         let url = converted.as_deref().unwrap_or(url);
-        let unknown = |what| {
-            let forms: Vec<_> = BACKENDS.iter().map(|backend| backend.form).collect();
-            UrlError::new(format!("{what}: expected {}", forms.join(" or ")))
+
+        let Some((written_scheme, rest)) = url.split_once(':') else {
+            return Err(with_expected_forms("not a store URL"));
         };
-        let parts = url.split_once(':');
-        let (scheme, rest) = parts.ok_or_else(|| unknown("not a store URL"))?;
-        let scheme = &*own_scheme(scheme);
-        let named =
-            |backend: &StoreKind| backend.scheme == scheme || backend.tls_scheme == Some(scheme);
-        let mut address = Self::of(named).ok_or_else(|| unknown("unknown scheme"))?;
+        let scheme = &*own_scheme(written_scheme);
+        let mut address =
+            Self::of(|backend| backend.scheme == scheme || backend.tls_scheme == Some(scheme))
+                .ok_or_else(|| with_expected_forms("unknown scheme"))?;
         if address.backend.tls_scheme == Some(scheme) {
             // The URL's own ssl-mode overrides this.
             let mode = "verify-identity";
             address.fields.set(Field::SslMode, mode, origin);
         }
+
         let rest = match address.login() {
             // The name of an existing lock file may contain a `?`, or end with a space.
             Login::None => rest.to_owned(),
             _ => address.take_extras(rest.trim_end(), origin)?,
         };
-        for (field, text) in (address.backend.driver()?.read_url)(&rest)? {
+        let driver = address.backend.driver()?;
+        for (field, text) in (driver.read_url)(&rest)? {
             address.fields.set(field, text, origin);
         }
         Ok(address)
@@ -73,6 +69,7 @@ impl Address {
         let Some((place, query)) = split_query(url) else {
             return Ok(url.to_owned());
         };
+
         let known = [&Extra::TLS, self.backend.extras].concat();
         let mut others = Vec::new();
         for pair in query.split('&') {
@@ -146,6 +143,21 @@ impl Address {
     pub fn endpoint(&self) -> Result<Box<dyn Endpoint>, UrlError> {
         (self.backend.driver()?.endpoint)(&self.fields)
     }
+}
+
+/// Removes a final line end, and any padding and `jdbc:` before the scheme.
+fn trim_url(url: &str) -> &str {
+    // `echo` adds a newline to a secret or variable.
+    let url = url.strip_suffix('\n').unwrap_or(url);
+    let url = url.strip_suffix('\r').unwrap_or(url);
+
+    let url = url.trim_start_matches(is_padding);
+    url.strip_prefix("jdbc:").unwrap_or(url)
+}
+
+fn with_expected_forms(problem: &str) -> UrlError {
+    let forms: Vec<_> = BACKENDS.iter().map(|backend| backend.form).collect();
+    UrlError::new(format!("{problem}: expected {}", forms.join(" or ")))
 }
 
 /// Returns the endpoint of `url`. `password` is used if the URL has none.

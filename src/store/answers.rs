@@ -39,10 +39,14 @@ pub struct Place {
 
 impl Place {
     pub(super) fn of(waiter: &Waiter, queue: &[Waiter]) -> Self {
-        let ahead = queue.iter().take_while(|other| other.id != waiter.id);
-        let ahead = ahead.count() as u64;
-        let waiting = queue.len() as u64;
-        Self { ahead, waiting }
+        let ahead = queue
+            .iter()
+            .take_while(|other| other.id != waiter.id)
+            .count();
+        Self {
+            ahead: ahead as u64,
+            waiting: queue.len() as u64,
+        }
     }
 }
 
@@ -59,7 +63,10 @@ impl Page {
     /// Cuts a page out of all rows, for a store that cannot read only some.
     pub(super) fn of(mut rows: Vec<Holder>, after: Option<&(Key, u16)>, limit: u32) -> Self {
         let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
-        rows.retain(|row| after.is_none_or(|after| place(row) > *after));
+        if let Some(after) = after {
+            rows.retain(|row| place(row) > *after);
+        }
+
         let is_last = rows.len() <= limit as usize;
         rows.truncate(limit as usize);
         let next = if is_last {

@@ -97,17 +97,23 @@ impl StoreKind {
     };
 
     pub(super) fn driver(&self) -> Result<&Driver, UrlError> {
-        let feature = self.scheme;
-        let why = || format!("this dblock was built without the Cargo feature '{feature}'");
-        self.driver.as_ref().ok_or_else(|| UrlError::new(why()))
+        self.driver.as_ref().ok_or_else(|| {
+            let feature = self.scheme;
+            UrlError::new(format!(
+                "this dblock was built without the Cargo feature '{feature}'"
+            ))
+        })
     }
 }
 
 /// Returns the capabilities of all stores in this build.
 #[must_use]
 pub fn offers() -> Vec<Capabilities> {
-    let drivers = BACKENDS.iter().flat_map(|backend| &backend.driver);
-    drivers.map(|driver| driver.capabilities).collect()
+    BACKENDS
+        .iter()
+        .filter_map(|backend| backend.driver.as_ref())
+        .map(|driver| driver.capabilities)
+        .collect()
 }
 
 /// Returns why the store of an endpoint cannot do what is needed, if so.
@@ -115,8 +121,9 @@ pub fn offers() -> Vec<Capabilities> {
 pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -> Option<String> {
     let own = endpoint.offers();
     let all = offers();
-    let refusal = |(option, need): &(&str, Requirement)| own.refusal(option, *need, &all);
-    needs.iter().find_map(refusal)
+    needs
+        .iter()
+        .find_map(|(option, need)| own.refusal(option, *need, &all))
 }
 
 /// Returns [`Endpoint::fence`] for a lock table in MySQL, if this build includes that store.

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use humantime::format_duration;
+
 use crate::lock::{Terms, Ttl};
 
 /// A feature that not every store has.
@@ -64,21 +66,21 @@ impl Capabilities {
         others: &[Self],
     ) -> Option<String> {
         let own = one_of(self.names.iter().copied());
+        let [shortest, longest] = self.ttl;
         match need {
             Requirement::Feature(feature) if self.lacks.contains(&feature) => Some(format!(
                 "{own} does not support {option}, which {}",
                 feature.needs_one_of(others)
             )),
-            Requirement::Ttl(ttl) if !(self.ttl[0]..=self.ttl[1]).contains(&ttl.get()) => {
-                let [shortest, longest] = self.ttl.map(humantime::format_duration);
-                let nearest = ttl.get().max(self.ttl[0]).min(self.ttl[1]);
-                let nearest = humantime::format_duration(nearest)
-                    .to_string()
-                    .replace(' ', "");
+            Requirement::Ttl(ttl) if !(shortest..=longest).contains(&ttl.get()) => {
+                let nearest = ttl.get().max(shortest).min(longest);
+                let suggestion = format_duration(nearest).to_string().replace(' ', "");
                 Some(format!(
-                    "{option}: {own} supports leases of {shortest} to {longest}, not of {}; \
-                     write {option} {nearest}",
-                    humantime::format_duration(ttl.get())
+                    "{option}: {own} supports leases of {} to {}, not of {}; \
+                     write {option} {suggestion}",
+                    format_duration(shortest),
+                    format_duration(longest),
+                    format_duration(ttl.get())
                 ))
             }
             Requirement::Feature(_) | Requirement::Ttl(_) => None,
@@ -90,16 +92,20 @@ impl Requirement {
     /// Returns the requirements of a lock with these terms, each with the name of its option.
     #[must_use]
     pub fn of_lock(ttl: Ttl, terms: &Terms) -> Vec<(&'static str, Self)> {
-        let closing = [
-            ("--at-least", !terms.at_least.is_zero()),
-            ("--once-per", terms.once_per.is_some()),
-            ("--lock-delay", !terms.lock_delay.is_zero()),
-        ];
-        let closing = closing
-            .into_iter()
-            .filter(|(_, is_asked_for)| *is_asked_for);
-        let closing = closing.map(|(option, _)| (option, Self::Feature(Feature::Closing)));
-        closing.chain([("--ttl", Self::Ttl(ttl))]).collect()
+        let closing = Self::Feature(Feature::Closing);
+
+        let mut needs = Vec::new();
+        if !terms.at_least.is_zero() {
+            needs.push(("--at-least", closing));
+        }
+        if terms.once_per.is_some() {
+            needs.push(("--once-per", closing));
+        }
+        if !terms.lock_delay.is_zero() {
+            needs.push(("--lock-delay", closing));
+        }
+        needs.push(("--ttl", Self::Ttl(ttl)));
+        needs
     }
 }
 
@@ -107,24 +113,21 @@ impl Feature {
     /// Returns which stores have this feature, as part of a sentence.
     #[must_use]
     pub fn needs_one_of(self, stores: &[Capabilities]) -> String {
-        let have = stores
+        let names = stores
             .iter()
-            .filter(|capabilities| !capabilities.lacks.contains(&self));
-        let names = have.flat_map(|capabilities| capabilities.names.iter().copied());
+            .filter(|store| !store.lacks.contains(&self))
+            .flat_map(|store| store.names.iter().copied());
         format!("needs a lock in {}", one_of(names))
     }
 }
 
 /// Joins names as in "MySQL, MariaDB or SQLite".
 fn one_of(names: impl Iterator<Item = &'static str>) -> String {
-    let mut names: Vec<_> = names.collect();
-    let last = names
-        .pop()
-        .unwrap_or("a store that this build does not include");
-    if names.is_empty() {
-        last.to_owned()
-    } else {
-        format!("{} or {last}", names.join(", "))
+    let names: Vec<_> = names.collect();
+    match names.as_slice() {
+        [] => "a store that this build does not include".to_owned(),
+        [only] => only.to_string(),
+        [others @ .., last] => format!("{} or {last}", others.join(", ")),
     }
 }
 

@@ -20,8 +20,10 @@ impl AnyField {
 
     /// Returns the setting with this name, unless it is a PostgreSQL-only extra.
     pub(crate) fn named(name: &str) -> Option<Self> {
-        let extra = || Extra::named(name, &Extra::TLS).map(Self::Extra);
-        Field::named(name).map(Self::Public).or_else(extra)
+        if let Some(field) = Field::named(name) {
+            return Some(Self::Public(field));
+        }
+        Extra::named(name, &Extra::TLS).map(Self::Extra)
     }
 
     pub(crate) fn name(self) -> &'static str {

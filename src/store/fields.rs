@@ -141,15 +141,18 @@ impl Fields {
     /// weaker source adds no authorities to those of a stronger one.
     pub fn fill(&mut self, weaker: &Self) {
         use Field::{Host, Port, Protocol, Socket};
+
         let has_remote_host = self.get(Host).is_some_and(|host| host != "localhost");
         let mut settled = Vec::new();
         if has_remote_host || self.has(Socket) {
             settled.extend([Host, Port, Socket, Protocol].map(AnyField::from));
         }
+
         let authorities = [AnyField::from(Field::SslCa), Extra::SslCapath.into()];
         if authorities.iter().any(|&field| self.has(field)) {
             settled.extend(authorities);
         }
+
         for (&field, value) in &weaker.values {
             if !settled.contains(&field) {
                 self.values.entry(field).or_insert_with(|| value.clone());

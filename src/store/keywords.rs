@@ -7,40 +7,51 @@ const USUAL: [&str; 6] = ["host", "dbname", "user", "port", "password", "sslmode
 
 /// Returns the URL with the same meaning, or `None` if the text is no such string.
 pub(super) fn to_url(text: &str) -> Option<Result<String, &'static str>> {
-    let first = text.split_once('=')?.0.trim();
-    USUAL.contains(&first).then(|| convert(text))
+    let (first_keyword, _) = text.split_once('=')?;
+    if !USUAL.contains(&first_keyword.trim()) {
+        return None;
+    }
+    Some(convert(text))
 }
 
 fn convert(mut rest: &str) -> Result<String, &'static str> {
     let mut pairs = Vec::new();
     while !rest.trim().is_empty() {
-        let is_keyword = |name: &str| {
-            name.trim()
-                .chars()
-                .all(|c| c.is_ascii_lowercase() || c == '_')
-        };
-        let parts = rest.split_once('=').filter(|(name, _)| is_keyword(name));
-        let (name, after) = parts.ok_or("write KEYWORD=VALUE, with quotes around spaces")?;
-        let (value, behind) = value(after.trim_start()).ok_or("a quote is not closed")?;
-        let value = utf8_percent_encode(&value, NON_ALPHANUMERIC);
-        pairs.push(format!("{}={value}", name.trim()));
-        rest = behind;
+        let (keyword, after_keyword) =
+            keyword(rest).ok_or("write KEYWORD=VALUE, with quotes around spaces")?;
+        let (value, after_value) = value(after_keyword).ok_or("a quote is not closed")?;
+
+        let encoded = utf8_percent_encode(&value, NON_ALPHANUMERIC);
+        pairs.push(format!("{keyword}={encoded}"));
+        rest = after_value;
     }
     Ok(format!("postgres://?{}", pairs.join("&")))
 }
 
+/// Splits `host = db port=1` into `host` and `db port=1`.
+fn keyword(text: &str) -> Option<(&str, &str)> {
+    let (before, after) = text.split_once('=')?;
+    let keyword = before.trim();
+    if !keyword.chars().all(|c| c.is_ascii_lowercase() || c == '_') {
+        return None;
+    }
+    Some((keyword, after.trim_start()))
+}
+
 /// Returns the first value without its quotes and escapes, and what follows it.
 fn value(text: &str) -> Option<(String, &str)> {
-    let inside = text.strip_prefix('\'');
-    let mut rest = inside.unwrap_or(text).chars();
+    let is_quoted = text.starts_with('\'');
+    let mut rest = text.strip_prefix('\'').unwrap_or(text).chars();
+
     let mut value = String::new();
     loop {
-        match (rest.next(), inside.is_some()) {
-            (None, true) => return None,
-            (None, false) | (Some('\''), true) => break,
-            (Some(space), false) if space.is_whitespace() => break,
-            (Some('\\'), _) => value.extend(rest.next()),
-            (Some(other), _) => value.push(other),
+        match rest.next() {
+            None if is_quoted => return None,
+            None => break,
+            Some('\'') if is_quoted => break,
+            Some(space) if !is_quoted && space.is_whitespace() => break,
+            Some('\\') => value.extend(rest.next()),
+            Some(other) => value.push(other),
         }
     }
     Some((value, rest.as_str()))

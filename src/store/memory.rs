@@ -53,8 +53,10 @@ impl Memory {
     }
 
     fn read<T>(&self, key: Option<&Key>, view: fn(Row, Now) -> Option<T>) -> Vec<T> {
-        let rows = self.keys.values().flat_map(Rows::values);
-        rows.filter(|row| key.is_none_or(|key| row.grant.key == *key))
+        self.keys
+            .values()
+            .flat_map(Rows::values)
+            .filter(|row| key.is_none_or(|key| row.grant.key == *key))
             .filter_map(|row| view(row.clone(), self.now))
             .collect()
     }
@@ -82,27 +84,32 @@ impl<A: Access> Backend for MemoryStore<A> {
 
 impl<A: Access> Locks for MemoryStore<A> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
-        let (mut memory, key) = (self.0.lock(), &request.key);
+        let mut memory = self.0.lock();
+        let key = &request.key;
         if request.yields && !memory.queue(Some(key)).is_empty() {
             return Ok(Acquired::Queued(memory.read(Some(key), Row::holder)));
         }
+
         let token = memory.next_token();
         memory.apply(key, |rows, now| rules::acquire(rows, request, token, now).0)
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        let renew = |rows: &mut Rows, now| rules::renew(rows, grant, ttl, revive, now);
-        self.0.lock().apply(&grant.key, renew)
+        self.0.lock().apply(&grant.key, |rows, now| {
+            rules::renew(rows, grant, ttl, revive, now)
+        })
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| schedule::release(rows, grant, end, entry, now);
-        self.0.lock().apply(&grant.key, release)
+        self.0.lock().apply(&grant.key, |rows, now| {
+            schedule::release(rows, grant, end, entry, now)
+        })
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        let revoke = |rows: &mut Rows, now| rules::revoke(rows, grant, revocation, now);
-        self.0.lock().apply(&grant.key, revoke)
+        self.0.lock().apply(&grant.key, |rows, now| {
+            rules::revoke(rows, grant, revocation, now)
+        })
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
@@ -139,11 +146,13 @@ impl<A: Access> Locks for MemoryStore<A> {
 impl<A: Access> Waiters for MemoryStore<A> {
     fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<Waited> {
         let mut memory = self.0.lock();
-        let (now, waiters) = (memory.now.clock, &mut memory.waiters);
-        match waiters.iter_mut().find(|(one, _)| one.id == waiter.id) {
-            Some((_, seen)) => *seen = now,
+        let now = memory.now.clock;
+        let waiters = &mut memory.waiters;
+        match waiters.iter_mut().find(|(known, _)| known.id == waiter.id) {
+            Some((_, last_call)) => *last_call = now,
             None => waiters.push((waiter.clone(), now)),
         }
+
         Ok(Waited {
             turn: Turn::NoQueue,
             place: Some(Place::of(waiter, &memory.queue(Some(&waiter.key)))),

@@ -131,7 +131,10 @@ fn if_history<T: Default>(
     store: &mut impl Backend,
     call: impl FnOnce(&mut dyn History) -> Result<T>,
 ) -> Result<T> {
-    store.as_history().map_or_else(|| Ok(T::default()), call)
+    match store.as_history() {
+        Some(history) => call(history),
+        None => Ok(T::default()),
+    }
 }
 
 /// Returns the history for a call that has no meaning without one.
@@ -199,6 +202,7 @@ impl<B: Backend> Store for B {
         let states = Records::amend(self, &call.key, Amendment::Decision, rule)?;
         let state = ScheduleState::decisive(states)
             .ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
+
         if state.polls() {
             self.pause_until_next_poll();
         }

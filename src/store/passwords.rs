@@ -7,17 +7,30 @@ pub(crate) struct Passwords(pub(crate) String);
 impl Passwords {
     /// Returns the password of the first line that matches host, port, database and user.
     pub(crate) fn find(&self, login: [&str; 4]) -> Option<String> {
-        let mut lines = self.0.lines().filter(|line| !line.starts_with('#'));
-        let found = lines.find_map(|line| login.into_iter().try_fold(line, after));
-        Some(field(found?).0).filter(|password| !password.is_empty())
+        let rest = self
+            .0
+            .lines()
+            .filter(|line| !line.starts_with('#'))
+            .find_map(|line| after_login(line, login))?;
+
+        let (password, _) = field(rest);
+        if password.is_empty() {
+            return None;
+        }
+        Some(password)
     }
 }
 
-/// Returns the rest of a line if its first field matches.
-fn after<'a>(line: &'a str, wanted: &str) -> Option<&'a str> {
-    let (text, rest) = field(line);
-    let is_match = text == wanted || line.starts_with("*:");
-    if is_match { rest } else { None }
+/// Returns the rest of a line if its first four fields match. The field `*` matches anything.
+fn after_login<'a>(mut line: &'a str, login: [&str; 4]) -> Option<&'a str> {
+    for wanted in login {
+        let (text, rest) = field(line);
+        if text != wanted && !line.starts_with("*:") {
+            return None;
+        }
+        line = rest?;
+    }
+    Some(line)
 }
 
 /// Returns the first field without its escapes, and what follows its colon.

@@ -17,17 +17,17 @@ pub fn retry_until<T>(limit: Duration, mut call: impl FnMut(bool) -> Result<T>) 
     let give_up = clock::now() + limit;
     let mut doubtful = false;
     loop {
-        match call(doubtful) {
+        let error = match call(doubtful) {
             // A failure to connect is not retried, so that the user sees it sooner.
-            Err(error @ (StoreError::Transient(_) | StoreError::Unavailable(_)))
-                if clock::now() < give_up =>
-            {
-                doubtful |= error.outcome_unknown();
-                let pause = Duration::from_millis(fastrand::u64(20..100));
-                clock::pause(pause);
-            }
+            Err(error @ (StoreError::Transient(_) | StoreError::Unavailable(_))) => error,
             other => return other,
+        };
+        if clock::now() >= give_up {
+            return Err(error);
         }
+
+        doubtful |= error.outcome_unknown();
+        clock::pause(Duration::from_millis(fastrand::u64(20..100)));
     }
 }
 
@@ -104,10 +104,13 @@ pub fn release(store: &mut dyn Store, grant: &Grant, limit: Duration) -> Result<
     let Some(row) = rows.iter().find(|row| row.grant.owner == grant.owner) else {
         return Ok(Released::NotHeld);
     };
+
     let entry = Entry::given_back(row);
     let end = End::Finished { succeeded: true };
-    match give_back(store, grant, end, entry.as_ref(), limit)? {
-        released if row.state.is_live() => Ok(released),
-        _ => Ok(Released::NotHeld),
+    let released = give_back(store, grant, end, entry.as_ref(), limit)?;
+    if row.state.is_live() {
+        Ok(released)
+    } else {
+        Ok(Released::NotHeld)
     }
 }
