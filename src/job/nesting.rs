@@ -66,6 +66,7 @@ fn decode_word(word: &str) -> Option<Outer> {
         }),
         _ => return None,
     };
+
     let key = Key::new(percent_decode_str(fields[0]).decode_utf8().ok()?).ok()?;
     let owner = fields[1].parse().ok()?;
     Some(Outer { key, owner, place })
@@ -83,12 +84,12 @@ pub(crate) struct Candidate {
 /// whose files say that they are over are left out.
 #[must_use]
 pub(crate) fn candidates(outers: &[Outer], key: &Key) -> Vec<Candidate> {
-    let own = outers.iter().rev().filter(|outer| outer.key == *key);
-    own.filter_map(|outer| {
+    let mut candidates = Vec::new();
+    for outer in outers.iter().rev().filter(|outer| outer.key == *key) {
         let proof = match &outer.place {
             None => Err("the environment does not contain the path of its lease file".to_owned()),
             Some(place) => match place.read(&outer.owner) {
-                Reading::Not(_) => return None,
+                Reading::Not(_) => continue,
                 Reading::Unreadable(why) => Err(format!("cannot read its lease file: {why}")),
                 Reading::Held(..) if !processes::is_below(place.pid) => {
                     let why = "this process is not a descendant of the dblock that holds it";
@@ -97,12 +98,12 @@ pub(crate) fn candidates(outers: &[Outer], key: &Key) -> Vec<Candidate> {
                 Reading::Held(record, _) => Ok(record),
             },
         };
-        Some(Candidate {
+        candidates.push(Candidate {
             outer: outer.clone(),
             proof,
-        })
-    })
-    .collect()
+        });
+    }
+    candidates
 }
 
 /// Returns the candidate that holds the requested lock, and its row among the key's `rows`. A

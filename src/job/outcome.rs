@@ -104,7 +104,11 @@ impl Accepted {
 
     /// Returns whether the job ended by itself with an accepted non-zero status.
     pub(crate) fn contains(self, outcome: &Outcome) -> bool {
-        matches!(*outcome, Outcome::Ended(Ended::Exited(status @ 1..)) if self.0[usize::from(status / 128)] >> (status % 128) & 1 == 1)
+        let Outcome::Ended(Ended::Exited(status @ 1..)) = *outcome else {
+            return false;
+        };
+        let bits = self.0[usize::from(status / 128)];
+        bits & (1 << (status % 128)) != 0
     }
 }
 

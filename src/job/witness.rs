@@ -72,12 +72,15 @@ impl Witness {
 
     /// Returns whether the keyboard has ever sent the job this signal.
     pub(super) fn has_interrupted(&mut self, number: i32) -> bool {
-        let is_interrupt = INTERRUPTS.iter().any(|signal| *signal as i32 == number);
-        // A stopped witness could not answer yet.
-        if is_interrupt && !self.update() {
+        if !INTERRUPTS.iter().any(|signal| *signal as i32 == number) {
+            return false;
+        }
+
+        // A stopped witness could not answer. `update` has continued it, so ask again.
+        if !self.update() {
             self.update();
         }
-        is_interrupt && self.seen.contains(&number)
+        self.seen.contains(&number)
     }
 
     /// Fetches the new signals. Returns false if the witness was stopped with its group.
@@ -107,14 +110,23 @@ impl Drop for Witness {
 /// Sends the witness its group, if that is new, and returns the signals since the
 /// last call, or `None` if no answer can be expected.
 fn exchange(channel: &Channel, group: Option<Pid>, give_up: impl Fn() -> bool) -> Option<Vec<i32>> {
-    let receive = || channel.receive::<Vec<i32>>().ok()?;
     // Late replies to earlier requests.
-    let late = std::iter::from_fn(receive).flatten().collect();
-    channel.send(&group.map(Pid::as_raw)).then_some(())?;
+    let mut seen = Vec::new();
+    while let Ok(Some(reply)) = channel.receive::<Vec<i32>>() {
+        seen.extend(reply);
+    }
+
+    if !channel.send(&group.map(Pid::as_raw)) {
+        return None;
+    }
+
     for _ in 0..CHECKS {
         if clock::await_readable(&[channel.as_fd()], CHECK_AGAIN).ok()? {
-            return Some([late, receive()?].concat());
-        } else if give_up() {
+            let reply: Vec<i32> = channel.receive().ok()??;
+            seen.extend(reply);
+            return Some(seen);
+        }
+        if give_up() {
             break;
         }
     }
@@ -126,17 +138,22 @@ fn listen(channel: &Channel) -> io::Result<()> {
     // The inherited descriptors belong to the job or the guard, and somebody may wait
     // until the last copy is closed.
     close_all_but(channel.as_fd().as_raw_fd());
+
     let mask = STOPS.into_iter().chain(INTERRUPTS).collect();
     let signals = SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK)?;
     let mut seen = BTreeSet::new();
     loop {
         clock::await_readable(&[signals.as_fd(), channel.as_fd()], Duration::MAX)?;
+
         // Read the request first, so that the reply includes every signal that preceded it.
-        let question = channel.receive::<Option<i32>>();
+        let request = channel.receive::<Option<i32>>();
         while let Some(info) = signals.read_signal()? {
-            seen.extend(is_from_terminal(&info).then_some(info.ssi_signo));
+            if is_from_terminal(&info) {
+                seen.insert(info.ssi_signo);
+            }
         }
-        match question {
+
+        match request {
             Ok(Some(Some(group))) => setpgid(Pid::from_raw(0), Pid::from_raw(group))?,
             Ok(Some(None)) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => continue,

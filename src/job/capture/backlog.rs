@@ -47,6 +47,7 @@ impl Backlog {
         if self.bytes_in_memory <= IN_MEMORY {
             return Ok(());
         }
+
         let file = match &mut self.file {
             Some(file) => file,
             none => {
@@ -55,6 +56,7 @@ impl Backlog {
                 none.insert(file.into())
             }
         };
+
         let mut records = Vec::new();
         for piece in &self.memory {
             records.push(piece.stream);
@@ -62,6 +64,7 @@ impl Backlog {
             records.extend_from_slice(&piece.bytes);
         }
         file.write_all_at(&records, self.end)?;
+
         self.end += records.len() as u64;
         self.memory.clear();
         self.bytes_in_memory = 0;
@@ -70,17 +73,30 @@ impl Backlog {
 
     /// Takes the oldest piece. An error loses the rest of the file.
     pub(super) fn pop(&mut self) -> io::Result<Option<Piece>> {
-        let Some(file) = self.file.take().filter(|_| self.start < self.end) else {
-            let piece = self.memory.pop_front();
-            return Ok(piece.inspect(|piece| self.bytes_in_memory -= piece.bytes.len()));
+        if let Some(file) = self.file.take()
+            && self.start < self.end
+        {
+            let piece = self.read_record(&file)?;
+            self.file = Some(file);
+            return Ok(Some(piece));
+        }
+
+        let Some(piece) = self.memory.pop_front() else {
+            return Ok(None);
         };
+        self.bytes_in_memory -= piece.bytes.len();
+        Ok(Some(piece))
+    }
+
+    /// Reads the record at `start`, and moves past it.
+    fn read_record(&mut self, file: &File) -> io::Result<Piece> {
         let mut head = [0; 1 + size_of::<usize>()];
         file.read_exact_at(&mut head, self.start)?;
         let [stream, length @ ..] = head;
         let mut bytes = vec![0; usize::from_ne_bytes(length)];
         file.read_exact_at(&mut bytes, self.start + head.len() as u64)?;
+
         self.start += (head.len() + bytes.len()) as u64;
-        self.file = Some(file);
-        Ok(Some(Piece { stream, bytes }))
+        Ok(Piece { stream, bytes })
     }
 }

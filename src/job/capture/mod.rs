@@ -49,17 +49,20 @@ impl Capture {
     /// Forks `lock-output`. Call it while there is one thread, and before the guard is
     /// forked, so that it does not count as a process of the job.
     pub(crate) fn fork(holds_back: bool) -> io::Result<(Self, Pipes)> {
-        let (first, stdout) = pipe()?;
+        let (stdout_reader, stdout) = pipe()?;
         // Only a single pipe keeps the order of both streams.
-        let (second, stderr) = if have_one_destination() {
+        let (stderr_reader, stderr) = if have_one_destination() {
             (None, stdout.try_clone()?)
         } else {
-            pipe().map(|(reader, writer)| (Some(reader), writer))?
+            let (reader, writer) = pipe()?;
+            (Some(reader), writer)
         };
         let pipes = Pipes { stdout, stderr };
+
         let (channel, theirs) = Channel::pair()?;
-        let run = |_| pump::run(theirs, [Some(first), second], holds_back);
-        let (process, (channel, pipes)) = fork::spawn(c"lock-output", (channel, pipes), run)?;
+        let (process, (channel, pipes)) = fork::spawn(c"lock-output", (channel, pipes), |_| {
+            pump::run(theirs, [Some(stdout_reader), stderr_reader], holds_back)
+        })?;
         Ok((Self { process, channel }, pipes))
     }
 

@@ -69,10 +69,12 @@ pub(super) fn run(
     holds_back: bool,
 ) -> io::Result<()> {
     fork::detach()?;
+
     // Moves both streams to descriptors that can be closed, because their reader waits for EOF.
     let stdout = io::stdout().as_fd().try_clone_to_owned()?;
     let stderr = io::stderr().as_fd().try_clone_to_owned()?;
     fork::release_streams();
+
     let mut pump = Pump {
         channel: Some(channel),
         pipes,
@@ -83,6 +85,7 @@ pub(super) fn run(
     if holds_back {
         pump.handling = Handling::Hold;
     }
+
     while pump.prepare() {
         pump.step()?;
     }
@@ -103,12 +106,16 @@ impl Pump {
         if !self.has_ended || self.current.is_some() {
             return true;
         }
+
         if let Some(channel) = self.channel.take() {
             channel.send(&OutputReport::Done(std::mem::take(&mut self.faults)));
         }
+
         // A daemon that has kept one stream must not hold up the reader of the other.
         for (pipe, outlet) in self.pipes.iter().zip(&mut self.outlets) {
-            outlet.take_if(|_| pipe.is_none() || self.handling == Handling::Discard);
+            if pipe.is_none() || self.handling == Handling::Discard {
+                *outlet = None;
+            }
         }
         self.pipes.iter().any(Option::is_some)
     }
@@ -122,20 +129,35 @@ impl Pump {
     /// Waits for one event and handles it. Nothing is read while a piece waits, so that a slow
     /// reader slows the job down as it would without dblock.
     fn step(&mut self) -> io::Result<()> {
-        let readable = |descriptor| PollFd::new(descriptor, PollFlags::POLLIN);
-        let channel = self.channel.as_ref().filter(|_| !self.has_ended);
-        let mut fds = Vec::from_iter(channel.map(AsFd::as_fd).map(readable));
-        match self.outlet() {
-            Some(outlet) => fds.push(PollFd::new(outlet, PollFlags::POLLOUT)),
-            None => fds.extend(self.pipes.iter().flatten().map(AsFd::as_fd).map(readable)),
+        let channel = if self.has_ended {
+            None
+        } else {
+            self.channel.as_ref()
+        };
+
+        let mut fds = Vec::new();
+        if let Some(channel) = channel {
+            fds.push(PollFd::new(channel.as_fd(), PollFlags::POLLIN));
         }
+        if let Some(outlet) = self.outlet() {
+            fds.push(PollFd::new(outlet, PollFlags::POLLOUT));
+        } else {
+            for pipe in self.pipes.iter().flatten() {
+                fds.push(PollFd::new(pipe.as_fd(), PollFlags::POLLIN));
+            }
+        }
+
         match poll(&mut fds, PollTimeout::NONE) {
             Err(Errno::EINTR) => return Ok(()),
             other => other?,
         };
-        if let Some(channel) = channel.filter(|_| fds[0].any() == Some(true)) {
+
+        if let Some(channel) = channel
+            && fds[0].any() == Some(true)
+        {
             // If dblock has died, the job counts as failed.
-            self.end(matches!(channel.receive(), Ok(Some(true))));
+            let succeeded = matches!(channel.receive(), Ok(Some(true)));
+            self.end(succeeded);
         } else if self.current.is_some() {
             self.write();
         } else {
@@ -149,10 +171,12 @@ impl Pump {
     fn end(&mut self, succeeded: bool) {
         self.has_ended = true;
         if self.handling == Handling::Hold && succeeded {
-            (self.handling, self.backlog) = (Handling::Discard, Backlog::default());
+            self.handling = Handling::Discard;
+            self.backlog = Backlog::default();
         } else {
             self.handling = Handling::Pass;
         }
+
         self.read();
         if let Some(channel) = &self.channel {
             channel.send(&OutputReport::Tail(self.tail.lines()));
@@ -161,11 +185,14 @@ impl Pump {
 
     fn read(&mut self) {
         for (stream, pipe) in (0..).zip(&mut self.pipes) {
-            match pipe.as_ref().map(|pipe| read(pipe, &mut self.buffer)) {
-                None | Some(Err(Errno::EAGAIN)) => {}
-                Some(Ok(0) | Err(_)) => *pipe = None,
-                Some(Ok(_)) if self.handling == Handling::Discard => {}
-                Some(Ok(length)) => {
+            let Some(reader) = pipe.as_ref() else {
+                continue;
+            };
+            match read(reader, &mut self.buffer) {
+                Err(Errno::EAGAIN) => {}
+                Ok(0) | Err(_) => *pipe = None,
+                Ok(_) if self.handling == Handling::Discard => {}
+                Ok(length) => {
                     self.tail.push(&self.buffer[..length]);
                     self.backlog.push(stream, &self.buffer[..length]);
                 }
@@ -179,6 +206,7 @@ impl Pump {
         if self.handling != Handling::Hold {
             return;
         }
+
         let directory = std::env::temp_dir();
         if let Err(error) = self.backlog.spill(&directory) {
             self.faults.not_held = Some(format!("{}: {error}", directory.display()));
@@ -190,6 +218,7 @@ impl Pump {
         let (Some(outlet), Some(piece)) = (self.outlet(), &self.current) else {
             return;
         };
+
         let stream = usize::from(piece.stream);
         let done = match write(outlet, portion(&piece.bytes)) {
             Ok(length) => length,
@@ -197,7 +226,8 @@ impl Pump {
             // The job gets its SIGPIPE, as in `yes | head`.
             Err(Errno::EPIPE) => {
                 self.faults.is_cut_off = true;
-                (self.pipes[stream], self.outlets[stream]) = (None, None);
+                self.pipes[stream] = None;
+                self.outlets[stream] = None;
                 piece.bytes.len()
             }
             Err(error) => {
@@ -205,10 +235,13 @@ impl Pump {
                 piece.bytes.len()
             }
         };
-        self.current.take_if(|piece| {
+
+        if let Some(piece) = &mut self.current {
             piece.bytes.drain(..done);
-            piece.bytes.is_empty()
-        });
+            if piece.bytes.is_empty() {
+                self.current = None;
+            }
+        }
     }
 }
 
@@ -218,6 +251,8 @@ fn portion(bytes: &[u8]) -> &[u8] {
     let Some(most) = bytes.get(..PIPE_BUF) else {
         return bytes;
     };
-    let line_end = most.iter().rposition(|byte| *byte == b'\n');
-    line_end.map_or(most, |end| &most[..=end])
+    match most.iter().rposition(|byte| *byte == b'\n') {
+        Some(line_end) => &most[..=line_end],
+        None => most,
+    }
 }

@@ -27,8 +27,11 @@ impl Tail {
         if text.len() <= KEPT {
             return text.to_owned();
         }
-        let end = (text.len() - KEPT..text.len()).find_map(|start| text.get(start..));
-        let end = end.unwrap_or_default();
+
+        // `get` fails in the middle of a character, so this cuts at the next boundary.
+        let end = (text.len() - KEPT..text.len())
+            .find_map(|start| text.get(start..))
+            .unwrap_or_default();
         // The end of a very long line is more useful than the few words after it.
         match end.split_once('\n') {
             Some((cut, whole)) if cut.len() < KEPT / 4 => whole.to_owned(),
@@ -40,11 +43,10 @@ impl Tail {
 /// Returns a line without control characters and sequences (ECMA-48), and only the last
 /// state of a progress bar.
 fn visible(line: &str) -> String {
-    let shown = line
-        .rsplit('\r')
+    line.rsplit('\r')
         .map(without_controls)
-        .find(|state| !state.is_empty());
-    shown.unwrap_or_default()
+        .find(|state| !state.is_empty())
+        .unwrap_or_default()
 }
 
 fn without_controls(text: &str) -> String {

@@ -41,8 +41,9 @@ pub(crate) fn capture(
 ) -> Result<String, CaptureError> {
     let no_variables: [(&str, String); 0] = [];
     let mut shell = command("/bin/sh".as_ref(), remove, &no_variables);
-    shell.args(["-c", script]).process_group(0);
     shell
+        .args(["-c", script])
+        .process_group(0)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null());
@@ -55,6 +56,7 @@ pub(crate) fn capture(
             origin::restore()
         });
     }
+
     let mut child = shell.spawn()?;
     let output = collect(&mut child, limit);
     let is_running = matches!(child.try_wait(), Ok(None));
@@ -62,6 +64,7 @@ pub(crate) fn capture(
         killpg(Pid::from_raw(group), Signal::SIGKILL).ok();
         child.wait().ok();
     }
+
     String::from_utf8(output?).map_err(|_| CaptureError::Failed("its output is not UTF-8".into()))
 }
 
@@ -73,10 +76,10 @@ fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> 
     let pipe = child.stdout.take().ok_or(io::Error::other("no pipe"))?;
     fcntl(pipe.as_fd(), FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(io::Error::from)?;
     let mut pipe = pipe.take(OUTPUT_MAX + 1);
+
     loop {
         let status = child.try_wait();
-        let read = pipe.read_to_end(&mut output);
-        if let Err(error) = read
+        if let Err(error) = pipe.read_to_end(&mut output)
             && error.kind() != ErrorKind::WouldBlock
         {
             return Err(error.into());
@@ -84,6 +87,7 @@ fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> 
         if pipe.limit() == 0 {
             return Err(CaptureError::Failed("it prints more than 64 KiB".into()));
         }
+
         match status {
             Ok(None) if clock::now() >= deadline => return Err(CaptureError::TimedOut),
             Ok(None) => clock::pause(POLL),

@@ -49,9 +49,14 @@ pub(super) fn start(
     terminal: Option<Terminal>,
     witness: Option<&Witness>,
 ) -> Result<Pid, StartFault> {
-    let terminal = terminal.filter(|tty| spec.heir_of.is_some_and(|it| tty.is_in_foreground(it)));
+    let terminal = terminal.filter(|tty| {
+        spec.heir_of
+            .is_some_and(|group| tty.is_in_foreground(group))
+    });
     let invitation = witness.map(Witness::invitation);
-    let (inherited, parent) = (spec.inherited, getpid());
+    let inherited = spec.inherited;
+    let parent = getpid();
+
     let mut command = command(&spec.command, &spec.remove, set);
     command.args(&spec.arguments).process_group(0);
     // SAFETY: the guard is single-threaded, so no other thread can hold a lock at the fork.
@@ -64,6 +69,7 @@ pub(super) fn start(
             if getppid() != parent {
                 libc::_exit(127);
             }
+
             if let Some(invite_witness) = &invitation {
                 invite_witness();
             }
@@ -74,6 +80,7 @@ pub(super) fn start(
                 tcsetpgrp(terminal, getpid()).ok();
             }
             restore(inherited)?;
+
             // Checked right before exec, because the machine may have been suspended since the
             // start was requested.
             if clock::now() >= deadline {
@@ -82,6 +89,7 @@ pub(super) fn start(
             Ok(())
         });
     }
+
     // `Job` waits for the child by its pid.
     let child = command.spawn().map_err(|error| start_fault(spec, &error))?;
     Ok(Pid::from_raw(child.id().cast_signed()))
@@ -96,7 +104,9 @@ pub fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
     let inherited = spec.inherited;
     // SAFETY: it runs in this process, without a fork, right before exec.
     unsafe { command.pre_exec(move || restore(inherited)) };
-    start_fault(spec, &command.args(&spec.arguments).exec())
+
+    let error = command.args(&spec.arguments).exec();
+    start_fault(spec, &error)
 }
 
 #[expect(clippy::disallowed_methods, reason = "processes are started here")]
@@ -143,6 +153,7 @@ impl Helper {
     ) -> io::Result<Self> {
         // Its exit status would be lost if SIGCHLD were ignored.
         signals::heed_children()?;
+
         let mut command = command(OsStr::new("/bin/sh"), remove, set);
         command
             .args([OsStr::new("-c"), script])
@@ -152,6 +163,7 @@ impl Helper {
         if let Some(file) = output {
             command.stdout(file.try_clone()?).stderr(file.try_clone()?);
         }
+
         // SAFETY: sigaction and setrlimit are async-signal-safe.
         unsafe { command.pre_exec(origin::restore) };
         Ok(Self(command.spawn()?))
@@ -163,13 +175,15 @@ impl Helper {
     ///
     /// Returns the error of waitpid(2).
     pub fn ended(&mut self) -> io::Result<Option<Ended>> {
-        let status = self.0.try_wait()?;
-        Ok(status.map(|status| match (status.code(), status.signal()) {
-            (_, Some(signal)) => Ended::Signaled(signal),
-            (code, None) => {
-                Ended::Exited(code.and_then(|c| u8::try_from(c).ok()).unwrap_or(u8::MAX))
-            }
-        }))
+        let Some(status) = self.0.try_wait()? else {
+            return Ok(None);
+        };
+        if let Some(signal) = status.signal() {
+            return Ok(Some(Ended::Signaled(signal)));
+        }
+
+        let code = status.code().and_then(|code| u8::try_from(code).ok());
+        Ok(Some(Ended::Exited(code.unwrap_or(u8::MAX))))
     }
 
     /// Kills the hook and the rest of its process group.
@@ -196,8 +210,10 @@ pub(crate) fn call(program: &str, arguments: &[&str], input: Stdio) -> io::Resul
 /// Returns what a program prints, if it exists and succeeds.
 pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
     let output = call(program, arguments, Stdio::null()).ok()?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    output.status.success().then(|| text.into_owned())
+    if !output.status.success() {
+        return None;
+    }
+    Some(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Closes the standard descriptors that were closed at the start, and restores the signals.
@@ -216,19 +232,18 @@ fn restore(inherited: Inherited) -> io::Result<()> {
 /// error as a missing script.
 fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
     let name = spec.command.to_string_lossy();
-    let fault = |kind, text| StartFault { kind, text };
-    match error.raw_os_error().map(Errno::from_raw) {
-        Some(TOO_LATE) => fault(
+    let (kind, text) = match error.raw_os_error().map(Errno::from_raw) {
+        Some(TOO_LATE) => (
             Unstarted::TooLate,
             "the lease expired before the job could be started".to_owned(),
         ),
         // The system is out of processes, memory or descriptors; the command is not at fault.
-        Some(Errno::EAGAIN | Errno::ENOMEM | Errno::EMFILE | Errno::ENFILE) => fault(
+        Some(Errno::EAGAIN | Errno::ENOMEM | Errno::EMFILE | Errno::ENFILE) => (
             Unstarted::NoProcess,
             format!("cannot start a process for {name}: {error}"),
         ),
         Some(Errno::ENOENT) => match find(spec) {
-            Some(file) => fault(
+            Some(file) => (
                 Unstarted::NotExecutable,
                 format!(
                     "cannot execute {}: its interpreter ('#!' line or loader) was not found, or it \
@@ -236,16 +251,17 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
                     file.display()
                 ),
             ),
-            None => fault(
+            None => (
                 Unstarted::NotFound,
                 format!("command not found: {name}{}", shell_needed(&name)),
             ),
         },
-        _ => fault(
+        _ => (
             Unstarted::NotExecutable,
             format!("cannot execute {name}: {error}"),
         ),
-    }
+    };
+    StartFault { kind, text }
 }
 
 /// Returns advice for a command that only a shell understands, if it looks like one.
@@ -254,34 +270,38 @@ fn shell_needed(command: &str) -> &'static str {
         ".", ":", "cd", "eval", "exec", "exit", "export", "for", "if", "set", "source", "trap",
         "ulimit", "umask", "until", "while", "{", "(", "!",
     ];
-    let is_name = |name: &str| {
-        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-    };
+    let has_shell_syntax = command.contains(|c: char| c.is_whitespace() || "&|;<>$`".contains(c));
+
     if command.ends_with('\r') {
         "; it ends with a carriage return: save the crontab or script with Unix line ends"
-    } else if command.contains(|c: char| c.is_whitespace() || "&|;<>$`".contains(c))
-        || BUILTINS.contains(&command)
-    {
+    } else if has_shell_syntax || BUILTINS.contains(&command) {
         "; dblock does not use a shell: run sh -c with the whole line in quotes"
-    } else if command
-        .split_once('=')
-        .is_some_and(|(name, _)| is_name(name))
-    {
+    } else if is_assignment(command) {
         "; to set a variable, run env with it"
     } else {
         ""
     }
 }
 
+/// Returns whether a word sets a variable, as `LANG=C` does.
+fn is_assignment(word: &str) -> bool {
+    let Some((name, _)) = word.split_once('=') else {
+        return false;
+    };
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}
+
 fn find(spec: &JobSpec) -> Option<PathBuf> {
     let command = Path::new(&spec.command);
-    let executable = |file: &Path| {
-        fs::metadata(file).is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0)
-    };
     if command.to_string_lossy().contains('/') {
         return command.exists().then(|| command.to_owned());
     }
     std::env::split_paths(spec.path.as_ref()?)
         .map(|folder| folder.join(command))
-        .find(|file| executable(file))
+        .find(|file| is_executable(file))
+}
+
+fn is_executable(file: &Path) -> bool {
+    fs::metadata(file)
+        .is_ok_and(|metadata| metadata.is_file() && metadata.permissions().mode() & 0o111 != 0)
 }

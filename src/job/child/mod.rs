@@ -99,7 +99,12 @@ impl Job {
     ) -> Result<Self, StartFault> {
         let terminal = Terminal::open();
         // Not fatal: without a witness, dblock's process group only misses keyboard signals.
-        let witness = terminal.as_ref().and_then(|_| Witness::fork().ok());
+        let witness = if terminal.is_some() {
+            Witness::fork().ok()
+        } else {
+            None
+        };
+
         let leader = launch::start(spec, set, deadline, terminal, witness.as_ref())?;
         Ok(Self {
             leader,
@@ -173,15 +178,20 @@ impl Job {
         stop_signals: &[Sig],
         asked: &HashSet<Pid>,
     ) {
-        let new = || tree.iter().filter(|entry| !asked.contains(&entry.pid));
+        let not_asked = tree.iter().filter(|entry| !asked.contains(&entry.pid));
         for sig in stop_signals {
             let inner_jobs = inner_jobs::processes(tree, *sig);
-            let strays = new()
+            let strays = not_asked
+                .clone()
                 .filter(|entry| entry.group != self.leader && !inner_jobs.contains(&entry.pid));
             processes::signal_all(strays, sig.number());
         }
+
         // A stopped process receives only SIGKILL until it is continued.
-        let stopped = Vec::from_iter(new().filter_map(Entry::again).filter(Entry::is_stopped));
+        let stopped: Vec<Entry> = not_asked
+            .filter_map(Entry::again)
+            .filter(Entry::is_stopped)
+            .collect();
         processes::signal_all(&stopped, libc::SIGCONT);
     }
 
@@ -200,15 +210,19 @@ impl Job {
         if self.gone {
             return;
         }
+
         self.targets.signal_group(libc::SIGKILL);
         if scope == Scope::Group {
             return;
         }
+
         self.targets.include_whole_tree();
         self.foreign = processes::families(&self.foreign);
         processes::signal_all(&self.foreign, libc::SIGKILL);
+
         let now = clock::now();
-        let goes_deep = now - *self.searched.get_or_insert(now) >= SEARCH_AGAIN;
+        let last_search = *self.searched.get_or_insert(now);
+        let goes_deep = now - last_search >= SEARCH_AGAIN;
         processes::kill_round(&self.own_children(), goes_deep);
         if goes_deep {
             self.searched = Some(clock::now());
@@ -232,6 +246,7 @@ impl Job {
         if self.gone {
             return Vec::new();
         }
+
         let mut entries = if self.targets.is_whole_tree() {
             self.tree()
         } else {
@@ -255,32 +270,11 @@ impl Job {
         if self.gone {
             return Ok(changes);
         }
+
         if self.ended.is_none() {
-            if processes::ask(self.leader, Question::Continued)?.is_some() {
-                changes.push(Change::Continued);
-            }
-            if let Some(Fate::Stopped(number)) = processes::ask(self.leader, Question::Stopped)? {
-                // A program that needs the terminal may also stop itself.
-                let lacks = signals::lacks_terminal(number).then_some(number);
-                let witness = self.witness.as_mut();
-                let by_terminal = witness.and_then(|witness| witness.stop().or(lacks));
-                // SIGSTOP counts as the terminal's only if the job is in its foreground.
-                let by_terminal =
-                    by_terminal.filter(|stop| *stop != libc::SIGSTOP || self.has_terminal());
-                changes.push(Change::Stopped(by_terminal));
-            }
-            if let Some(Fate::Ended(ended)) = processes::ask(self.leader, Question::Ended)? {
-                self.ended = Some(ended);
-                // The witness does not count as left behind.
-                if let Some(mut witness) = self.witness.take()
-                    && let Ended::Signaled(number) = ended
-                    && witness.has_interrupted(number)
-                {
-                    changes.push(Change::Interrupted(number));
-                }
-                changes.push(Change::Ended(ended));
-            }
+            self.check_leader(&mut changes)?;
         }
+
         // Whatever fails from here on, the changes so far are reported.
         let was_whole_tree = self.targets.is_whole_tree();
         let is_over = self.ended.is_some() && self.is_over();
@@ -288,6 +282,7 @@ impl Job {
             self.targets.reap_leader();
         }
         self.reap_others();
+
         // Twice, because a search can miss a process that is forking.
         let is_gone = is_over && (0..2).all(|_| processes::remains(self.leader).is_empty());
         // The group may be empty only because the other thread has just begun to kill the tree.
@@ -297,6 +292,44 @@ impl Job {
             changes.push(Change::Gone);
         }
         Ok(changes)
+    }
+
+    /// Adds what has happened to the first process since the last call.
+    fn check_leader(&mut self, changes: &mut Vec<Change>) -> io::Result<()> {
+        if processes::ask(self.leader, Question::Continued)?.is_some() {
+            changes.push(Change::Continued);
+        }
+
+        if let Some(Fate::Stopped(number)) = processes::ask(self.leader, Question::Stopped)? {
+            changes.push(Change::Stopped(self.stop_by_terminal(number)));
+        }
+
+        if let Some(Fate::Ended(ended)) = processes::ask(self.leader, Question::Ended)? {
+            self.ended = Some(ended);
+            // Dropping the witness ends it, so that it does not count as left behind.
+            if let Some(mut witness) = self.witness.take()
+                && let Ended::Signaled(number) = ended
+                && witness.has_interrupted(number)
+            {
+                changes.push(Change::Interrupted(number));
+            }
+            changes.push(Change::Ended(ended));
+        }
+        Ok(())
+    }
+
+    /// Returns the signal with which the terminal has stopped the job, or `None` if somebody else
+    /// did. `number` is the signal that has stopped the first process.
+    fn stop_by_terminal(&mut self, number: i32) -> Option<i32> {
+        let witness = self.witness.as_mut()?;
+        match witness.stop() {
+            // SIGSTOP counts as the terminal's only if the job is in its foreground.
+            Some(libc::SIGSTOP) if !self.has_terminal() => None,
+            Some(stop) => Some(stop),
+            // A program that needs the terminal may also stop itself.
+            None if signals::lacks_terminal(number) => Some(number),
+            None => None,
+        }
     }
 
     fn has_terminal(&self) -> bool {
@@ -318,15 +351,23 @@ impl Job {
     /// is below a process that has left the group. The search for it runs twice,
     /// because a search can miss a process that is forking.
     fn group_is_empty(&self) -> bool {
-        let orphans = || processes::has_living_child(Some(self.leader));
-        !orphans() && (0..2).all(|_| processes::members(self.leader).is_empty() && !orphans())
+        let has_orphans = || processes::has_living_child(Some(self.leader));
+        if has_orphans() {
+            return false;
+        }
+        (0..2).all(|_| processes::members(self.leader).is_empty() && !has_orphans())
     }
 
     /// Returns the children that are reaped separately, to keep their pids reserved.
     fn own_children(&self) -> Vec<Pid> {
-        let witness = self.witness.as_ref().map(|witness| witness.pid);
-        let leader = (!self.targets.is_leader_reaped()).then_some(self.leader);
-        leader.into_iter().chain(witness).collect()
+        let mut children = Vec::new();
+        if !self.targets.is_leader_reaped() {
+            children.push(self.leader);
+        }
+        if let Some(witness) = &self.witness {
+            children.push(witness.pid);
+        }
+        children
     }
 
     /// Reaps the processes that the job has left behind.

@@ -68,10 +68,13 @@ impl Guard {
         let dblock = getpid();
         let strangers = processes::children(dblock);
         nix::sys::prctl::set_child_subreaper(true)?;
+
         let (own, theirs) = Channel::pair()?;
         let roster = Roster::new();
-        let run = |mask| spare::run(theirs, dblock, &spec(Inherited::now(mask)), &roster);
-        let (spare, own) = fork::spawn(SPARE_NAME, own, run)?;
+        let (spare, own) = fork::spawn(SPARE_NAME, own, |mask| {
+            spare::run(theirs, dblock, &spec(Inherited::now(mask)), &roster)
+        })?;
+
         Ok(Self {
             spare,
             channel: Some(own),
@@ -98,14 +101,13 @@ impl Guard {
     /// TTL to start a process could not renew the lease either.
     pub(crate) fn confirm_within(&mut self, ttl: Duration) -> io::Result<()> {
         let limit = ttl.clamp(START_TIMEOUT_MIN, START_TIMEOUT_MAX);
-        let ready = self.channel.as_ref().and_then(|channel| {
+        if let Some(channel) = &self.channel {
             clock::await_readable(&[channel.as_fd()], limit).ok();
-            channel.receive().ok()?
-        });
-        match ready {
-            Some(GuardMessage::Report(Report::Ready)) => Ok(()),
-            _ => Err(io::Error::other("it did not start in time")),
+            if let Ok(Some(GuardMessage::Report(Report::Ready))) = channel.receive() {
+                return Ok(());
+            }
         }
+        Err(io::Error::other("it did not start in time"))
     }
 
     /// Starts the job. The guard kills it at `deadline`, unless it receives a later
@@ -125,6 +127,7 @@ impl Guard {
                     .to_owned(),
             });
         }
+
         self.duty = Duty::Guard;
         Ok(())
     }
@@ -175,8 +178,10 @@ impl Guard {
             Duty::Own => self.kill_adopted(),
             Duty::Guard => {
                 self.order(&Order::Kill(scope));
+
                 let now = clock::now();
-                if now - *self.unanswered.get_or_insert(now) > timeout {
+                let unanswered_since = *self.unanswered.get_or_insert(now);
+                if now - unanswered_since > timeout {
                     self.roster.stop_or_kill();
                     self.kill_adopted();
                 }
@@ -208,11 +213,12 @@ impl Guard {
     /// of the job's processes. Call it when the socket is readable, and after
     /// SIGCHLD.
     pub fn reports(&mut self) -> Vec<Report> {
-        let mut reports = Vec::new();
         // A stopped spare is useless. The spare likewise continues a stopped guard.
         if let Ok(Some(Fate::Stopped(_))) = processes::ask(self.spare, Question::Stopped) {
             kill(self.spare, Signal::SIGCONT).ok();
         }
+
+        let mut reports = Vec::new();
         while let Some(channel) = &self.channel {
             match channel.receive() {
                 Ok(Some(GuardMessage::Killing)) => self.unanswered = None,
@@ -238,6 +244,7 @@ impl Guard {
                 Err(_) => break,
             }
         }
+
         if self.duty == Duty::Own {
             self.check_adopted(&mut reports);
         } else {
@@ -255,21 +262,24 @@ impl Guard {
     /// this may be process 1. While the spare lives, what the job leaves behind
     /// becomes its child or the guard's, and not ours.
     fn track_strangers(&mut self) {
-        let is_guarded = || processes::is_alive(self.spare);
         if self.strangers.is_empty() && getpid().as_raw() != 1 {
             return;
         }
-        while let Some(dead) = processes::dead_child().filter(|_| is_guarded()) {
+
+        while let Some(dead) = processes::dead_child()
+            && processes::is_alive(self.spare)
+        {
             processes::reap(dead);
             self.strangers.retain(|stranger| *stranger != dead);
         }
+
         // The listing could hold up an order to kill.
-        if self.is_stopping || !is_guarded() {
+        if self.is_stopping || !processes::is_alive(self.spare) {
             return;
         }
         let mut others = processes::children(getpid());
         others.retain(|child| *child != self.spare);
-        if is_guarded() {
+        if processes::is_alive(self.spare) {
             self.strangers = others;
         }
     }
@@ -286,20 +296,29 @@ impl Guard {
                 reports.push(Report::Ended(ended));
             }
         }
-        // Twice, because a list can lack a child if another one ends meanwhile.
-        let is_over = !processes::has_living_child(None)
-            || (!self.strangers.is_empty() && (0..2).all(|_| self.adopted_children().is_empty()));
-        if is_over {
+
+        if self.are_adopted_gone() {
             self.duty = Duty::None;
             if !self.ended {
                 reports.push(Report::Ended(Ended::Signaled(libc::SIGKILL)));
             }
             reports.push(Report::Gone);
         } else {
-            let left = processes::descendants(&self.strangers);
-            let left = left.iter().map(|entry| entry.pid.as_raw()).collect();
-            reports.push(Report::Survivors(left));
+            let survivors = processes::descendants(&self.strangers)
+                .iter()
+                .map(|entry| entry.pid.as_raw())
+                .collect();
+            reports.push(Report::Survivors(survivors));
         }
+    }
+
+    /// Returns whether this process has no living children, or only strangers.
+    fn are_adopted_gone(&self) -> bool {
+        if !processes::has_living_child(None) {
+            return true;
+        }
+        // Twice, because a list can lack a child if another one ends meanwhile.
+        !self.strangers.is_empty() && (0..2).all(|_| self.adopted_children().is_empty())
     }
 
     fn adopted_children(&self) -> Vec<Pid> {
@@ -315,13 +334,14 @@ impl Guard {
     fn kill_adopted(&self) {
         let began = clock::now();
         for _ in 0..KILL_ROUNDS {
-            let settled = !processes::is_alive(self.spare);
+            let was_spare_dead = !processes::is_alive(self.spare);
             let found = processes::descendants(&self.strangers);
             // Skip the spare: it is killing these processes too, and carries on if dblock is
             // killed.
             let others = found.iter().filter(|entry| entry.pid != self.spare);
             processes::signal_all(others, libc::SIGKILL);
-            let is_done = settled && found.is_empty();
+
+            let is_done = was_spare_dead && found.is_empty();
             if is_done || clock::now() - began > KILL_ROUNDS_TIME {
                 break;
             }
@@ -332,7 +352,9 @@ impl Guard {
         // A failed send needs no retry. A dead guard is detected by EOF on its socket. A stopped
         // guard gets the order when it is continued. If its queue is full, the next order repeats
         // or supersedes this one.
-        (self.channel.as_ref()).is_some_and(|channel| channel.send(order))
+        self.channel
+            .as_ref()
+            .is_some_and(|channel| channel.send(order))
     }
 }
 

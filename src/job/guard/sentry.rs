@@ -124,9 +124,12 @@ impl Sentry {
             waker,
             state: Mutex::new(state),
         });
-        let own = Arc::clone(&sentry);
-        let thread = thread::Builder::new().name("lock-sentry".into());
-        thread.spawn(move || own.stand_guard()).ok();
+
+        let for_thread = Arc::clone(&sentry);
+        thread::Builder::new()
+            .name("lock-sentry".into())
+            .spawn(move || for_thread.stand_guard())
+            .ok();
         sentry
     }
 
@@ -150,10 +153,14 @@ impl Sentry {
         // Reset first, so that work which is added meanwhile wakes the guard again.
         self.waker.read().ok();
         let mut state = self.step()?;
+
         let mut work = std::mem::take(&mut state.work);
+        // `leave` stays set, because the sentry's thread has to see it too.
         state.work.leave = work.leave;
         // Killing the tree takes precedence over a survey.
-        work.survey &= state.kill != Kill::Tree;
+        if state.kill == Kill::Tree {
+            work.survey = false;
+        }
         Ok(work)
     }
 
@@ -162,9 +169,10 @@ impl Sentry {
         let mut state = self.state();
         let is_new = may_span_namespaces && !state.may_span_namespaces;
         state.may_span_namespaces = may_span_namespaces;
-        if let (true, Kill::TreeAfterSurvey(_)) = (is_new, state.kill) {
+        if is_new && matches!(state.kill, Kill::TreeAfterSurvey(_)) {
             state.stop_tree();
         }
+
         Ok(self.timer.set(state.wake_at())?)
     }
 
@@ -173,9 +181,10 @@ impl Sentry {
     pub(super) fn surveyed(&self, processes: usize) -> io::Result<bool> {
         let mut state = self.state();
         state.processes = processes;
-        let have_waited = state.held_back_since.is_some();
+        let have_signals_waited = state.held_back_since.is_some();
         // An order that has come since the survey began waits for the next one.
         let is_outdated = state.work.survey;
+
         match state.kill {
             // The processes that have just become known must not run on during another listing.
             Kill::Tree => state.targets.signal_all(libc::SIGKILL),
@@ -183,8 +192,9 @@ impl Sentry {
             _ if is_outdated => {}
             _ => state.send_held_back(),
         }
+
         self.timer.set(state.wake_at())?;
-        Ok(have_waited)
+        Ok(have_signals_waited)
     }
 
     /// Returns whether the whole tree is being killed, or is about to be.
@@ -236,6 +246,7 @@ impl Sentry {
                 }
             }
         }
+
         if !state.work.leave {
             self.check_clock(&mut state);
             self.timer.set(state.wake_at())?;
@@ -280,17 +291,19 @@ impl Sentry {
 
     fn check_clock(&self, state: &mut SentryState) {
         let now = clock::now();
-        let has_come = |moment: Option<Tick>| moment.is_some_and(|moment| now >= moment);
-        if has_come(state.kill_at()) {
+
+        if state.kill_at().is_some_and(|at| now >= at) {
             state.deadline = None;
             state.kill_tree();
             self.channel.send(&GuardMessage::Report(Report::Expired));
         }
-        if has_come(state.send_by()) {
+
+        if state.send_by().is_some_and(|at| now >= at) {
             state.send_held_back();
             state.targets.continue_if_stopped();
         }
-        if has_come(state.survey_at) {
+
+        if state.survey_at.is_some_and(|at| now >= at) {
             state.work.survey = true;
             state.survey_at = state.deadline.and_then(next_survey);
         }
@@ -306,7 +319,10 @@ impl Sentry {
 /// point.
 fn next_survey(deadline: Tick) -> Option<Tick> {
     let left = deadline - clock::now();
-    (left > HEAD_START_MAX).then(|| deadline - left / 2)
+    if left <= HEAD_START_MAX {
+        return None;
+    }
+    Some(deadline - left / 2)
 }
 
 impl SentryState {
@@ -317,7 +333,9 @@ impl SentryState {
 
     /// Returns the deadline, brought forward for a large tree.
     fn kill_at(&self) -> Option<Tick> {
-        Some(self.deadline? - self.time_to_die().min(HEAD_START_MAX))
+        let deadline = self.deadline?;
+        let head_start = self.time_to_die().min(HEAD_START_MAX);
+        Some(deadline - head_start)
     }
 
     /// Returns whether the survey is worth waiting for, for as long as the lease allows. If dblock is
@@ -326,13 +344,16 @@ impl SentryState {
         self.may_span_namespaces || self.is_dblock_gone
     }
 
-    /// Returns when the signals that are held back are sent without a survey.
+    /// Returns when the signals that are held back are sent without a survey: see the table at the
+    /// top of this file.
     fn send_by(&self) -> Option<Tick> {
-        match (self.kill, self.must_see_whole_tree()) {
-            (Kill::TreeAfterSurvey(since), true) => self.kill_at().max(Some(since + KILL_DELAY)),
-            (Kill::TreeAfterSurvey(since), false) => Some(since + KILL_DELAY),
-            (_, true) => None,
-            (_, false) => Some(self.held_back_since? + STOP_SIGNAL_DELAY),
+        match self.kill {
+            Kill::TreeAfterSurvey(since) if self.must_see_whole_tree() => {
+                self.kill_at().max(Some(since + KILL_DELAY))
+            }
+            Kill::TreeAfterSurvey(since) => Some(since + KILL_DELAY),
+            _ if self.must_see_whole_tree() => None,
+            _ => self.held_back_since.map(|since| since + STOP_SIGNAL_DELAY),
         }
     }
 
@@ -349,6 +370,7 @@ impl SentryState {
         if self.is_tree_doomed() {
             return;
         }
+
         if sig.asks_to_stop() {
             self.targets.include_whole_tree();
             self.work.is_stop_requested = true;
@@ -358,6 +380,7 @@ impl SentryState {
             self.work.survey = true;
             self.held_back_since.get_or_insert_with(clock::now);
         }
+
         self.held_back.push((sig, reach));
         if self.held_back_since.is_none() {
             self.send_held_back();
@@ -373,9 +396,12 @@ impl SentryState {
         if self.is_tree_doomed() {
             return;
         }
+
         self.kill = Kill::TreeAfterSurvey(clock::now());
         self.targets.include_whole_tree();
-        if self.must_see_whole_tree() || self.time_to_die() < KILL_DELAY {
+
+        let is_survey_quick = self.time_to_die() < KILL_DELAY;
+        if self.must_see_whole_tree() || is_survey_quick {
             self.work.survey = true;
             self.stop_tree();
         } else {
@@ -400,6 +426,7 @@ impl SentryState {
                 Reach::FirstProcess => self.targets.signal_first(sig),
             }
         }
+
         if let Kill::TreeAfterSurvey(_) = self.kill {
             self.kill = Kill::Tree;
             self.targets.signal_all(libc::SIGKILL);

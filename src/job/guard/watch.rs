@@ -41,10 +41,12 @@ pub(super) fn run(
     let timer = Timer::new()?;
     let waker = EventFd::from_flags(EfdFlags::EFD_NONBLOCK | EfdFlags::EFD_CLOEXEC)?;
     channel.send(&GuardMessage::Report(Report::Ready));
+
     let Some(started) = start_on_order(&channel, spec, roster)? else {
         return Ok(());
     };
     fork::release_streams();
+
     // The sentry's thread starts only now, because the job must be started from a single-threaded
     // process.
     let targets = started.job.targets();
@@ -58,6 +60,7 @@ pub(super) fn run(
     if started.must_be_orphaned {
         watch.leave_session();
     }
+
     loop {
         while let Ok(Some(_)) = children.read_signal() {}
         let work = watch.sentry.take_work()?;
@@ -88,9 +91,8 @@ fn start_on_order(
                 let deadline = Tick::from_boot(deadline);
                 match Job::start_on(roster.clone(), spec, &set, deadline) {
                     Ok(job) => {
-                        channel.send(&GuardMessage::Report(Report::Started(
-                            job.leader().as_raw(),
-                        )));
+                        let report = Report::Started(job.leader().as_raw());
+                        channel.send(&GuardMessage::Report(report));
                         return Ok(Some(Started {
                             job,
                             deadline,
@@ -134,17 +136,24 @@ impl GuardedJob {
         if work.survey {
             self.survey(work)?;
         }
+
         if let Some(scope) = self.sentry.killing() {
             self.killing_since.get_or_insert_with(clock::now);
             self.job.kill(scope);
         } else if work.orphan {
             self.leave_session();
         }
+
         let is_gone = self.report_changes();
         if work.name_survivors && !is_gone {
-            let survivors = self.job.survivors().into_iter().take(NAMED_MAX);
-            let named = survivors.map(Pid::as_raw).collect();
-            self.sentry.report(Report::Survivors(named));
+            let survivors = self
+                .job
+                .survivors()
+                .into_iter()
+                .take(NAMED_MAX)
+                .map(Pid::as_raw)
+                .collect();
+            self.sentry.report(Report::Survivors(survivors));
         }
         Ok(is_gone)
     }
@@ -153,6 +162,7 @@ impl GuardedJob {
     fn survey(&mut self, work: &Work) -> io::Result<()> {
         self.sentry
             .set_may_span_namespaces(self.job.may_span_namespaces())?;
+
         let mut asked = HashSet::new();
         // A survey can miss a process whose parent exits meanwhile. So survey again if the group
         // was signalled before the first survey finished.
@@ -164,6 +174,7 @@ impl GuardedJob {
             if !work.is_stop_requested || self.sentry.is_tree_doomed() {
                 break;
             }
+
             self.job
                 .ask_the_rest_to_stop(&tree, &work.stop_signals, &asked);
             asked.extend(tree.iter().map(|entry| entry.pid));
@@ -192,6 +203,7 @@ impl GuardedJob {
         // Keep watching the job even if a system call fails.
         let changes = self.job.changes().unwrap_or_default();
         let is_gone = changes.contains(&Change::Gone);
+
         for change in changes {
             self.sentry.report(match change {
                 Change::Stopped(number) => Report::Stopped(number),
@@ -200,13 +212,16 @@ impl GuardedJob {
                 Change::Ended(ended) => Report::Ended(ended),
                 Change::Gone => Report::Gone,
             });
+
             // dblock was stopped because of the job, and cannot receive the report until it is
             // continued.
             if change == Change::Continued
-                && let Some(dblock) = Entry::of(self.dblock).filter(Entry::is_stopped)
+                && let Some(dblock) = Entry::of(self.dblock)
+                && dblock.is_stopped()
             {
                 processes::signal(&dblock, libc::SIGCONT).ok();
             }
+
             if let Change::Ended(_) = change {
                 self.has_ended = true;
                 if !is_gone {

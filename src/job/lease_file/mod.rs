@@ -61,6 +61,7 @@ impl LeaseFacts {
             JobLease::Lost => ("lost", Tick::default()),
             JobLease::Over => ("over", Tick::default()),
         };
+
         let grant = &self.grant;
         let mut text = format!(
             "{HEAD}\nkey {}\nslot {}\nslots {}\nowner {}\ntoken {}\nttl_ms {}\nstate {state}\n\
@@ -73,6 +74,7 @@ impl LeaseFacts {
             to_millis(self.ttl),
             to_millis(expires.since_boot()),
         );
+
         for (name, value) in [("table", &self.table), ("fence", &self.fence)] {
             if let Some(value) = value
                 && !value.contains(char::is_control)
@@ -84,30 +86,42 @@ impl LeaseFacts {
     }
 
     fn parse(text: &str) -> Option<(Self, JobLease)> {
-        text.lines().next().filter(|first| *first == HEAD)?;
-        let pairs = || text.lines().filter_map(|line| line.split_once(' '));
-        let value = |name| Some(pairs().find(|(other, _)| *other == name)?.1);
-        let millis = |name| Some(Duration::from_millis(value(name)?.parse().ok()?));
+        if text.lines().next() != Some(HEAD) {
+            return None;
+        }
+
         let facts = Self {
             grant: Grant {
-                key: Key::new(value("key")?).ok()?,
-                slot: value("slot")?.parse().ok()?,
-                owner: value("owner")?.parse().ok()?,
-                token: Token(value("token")?.parse().ok()?),
+                key: Key::new(field(text, "key")?).ok()?,
+                slot: field(text, "slot")?.parse().ok()?,
+                owner: field(text, "owner")?.parse().ok()?,
+                token: Token(field(text, "token")?.parse().ok()?),
             },
-            slots: value("slots")?.parse().ok()?,
-            ttl: millis("ttl_ms")?,
-            fence: value("fence").map(str::to_owned),
-            table: value("table").map(str::to_owned),
+            slots: field(text, "slots")?.parse().ok()?,
+            ttl: duration_field(text, "ttl_ms")?,
+            fence: field(text, "fence").map(str::to_owned),
+            table: field(text, "table").map(str::to_owned),
         };
-        let standing = match value("state")? {
-            "held" => JobLease::Held(Tick::from_boot(millis("expires_ms")?)),
+
+        let standing = match field(text, "state")? {
+            "held" => JobLease::Held(Tick::from_boot(duration_field(text, "expires_ms")?)),
             "lost" => JobLease::Lost,
             "over" => JobLease::Over,
             _ => return None,
         };
         Some((facts, standing))
     }
+}
+
+/// Returns the value on the first line with this name: `3` for `slot 3`.
+fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))
+}
+
+fn duration_field(text: &str, name: &str) -> Option<Duration> {
+    let millis = field(text, name)?.parse().ok()?;
+    Some(Duration::from_millis(millis))
 }
 
 /// The file, on dblock's side.
@@ -129,9 +143,11 @@ impl LeaseFile {
     /// size limit (`ulimit -f`), which also applies in memory, leaves no room for a
     /// record.
     pub(crate) fn new() -> io::Result<Self> {
-        if getrlimit(Resource::RLIMIT_FSIZE)?.0 < SIZE_MAX {
+        let (soft_limit, _) = getrlimit(Resource::RLIMIT_FSIZE)?;
+        if soft_limit < SIZE_MAX {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
+
         let file = sealed("")?;
         let place = LeaseFileLocation {
             pid: getpid(),
@@ -152,9 +168,13 @@ impl LeaseFile {
 
     /// Publishes the state of the lease for the job.
     pub(crate) fn publish(&mut self, facts: &LeaseFacts, standing: JobLease) {
-        let Some(file) = (self.file.as_mut()).filter(|_| self.published != Some(standing)) else {
+        if self.published == Some(standing) {
+            return;
+        }
+        let Some(file) = &mut self.file else {
             return;
         };
+
         let new = sealed(&facts.text(standing));
         if new.is_ok_and(|new| dup3(&new, file, OFlag::O_CLOEXEC).is_ok()) {
             self.published = Some(standing);
@@ -170,6 +190,7 @@ fn sealed(text: &str) -> io::Result<OwnedFd> {
     let flags = MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING;
     let mut file = fs::File::from(memfd_create(NAME, flags)?);
     file.write_all(text.as_bytes())?;
+
     let seals = SealFlag::F_SEAL_WRITE
         | SealFlag::F_SEAL_GROW
         | SealFlag::F_SEAL_SHRINK
@@ -198,12 +219,14 @@ pub(crate) struct Namespaces {
 
 impl Namespaces {
     fn own() -> Self {
-        let number =
-            |name| fs::metadata(format!("/proc/self/ns/{name}")).map_or(0, |found| found.ino());
         Self {
-            pid: number("pid"),
-            time: number("time"),
+            pid: Self::own_inode("pid"),
+            time: Self::own_inode("time"),
         }
+    }
+
+    fn own_inode(kind: &str) -> u64 {
+        fs::metadata(format!("/proc/self/ns/{kind}")).map_or(0, |metadata| metadata.ino())
     }
 }
 
@@ -245,10 +268,12 @@ impl LeaseFileLocation {
             let why = "it is in another pid or time namespace, or /proc is not mounted";
             return Reading::Unreadable(why.to_owned());
         }
+
         let text = match self.text() {
             Ok(text) => text,
             Err(error) => return self.explain(&error),
         };
+
         // The pid may now belong to another dblock.
         match LeaseFacts::parse(&text).filter(|(facts, _)| facts.grant.owner == *owner) {
             None => Reading::Not(NotHeld::Gone),
@@ -269,17 +294,21 @@ impl LeaseFileLocation {
         if !found.to_string_lossy().contains(NAME) {
             return Ok(String::new());
         }
-        let mut options = OpenOptions::new();
-        options.read(true).custom_flags(libc::O_NONBLOCK);
-        io::read_to_string(options.open(&path)?.take(SIZE_MAX))
+
+        let file = OpenOptions::new()
+            .read(true)
+            .custom_flags(libc::O_NONBLOCK)
+            .open(&path)?;
+        io::read_to_string(file.take(SIZE_MAX))
     }
 
     /// Distinguishes a dblock that is gone from one that may not be examined.
     fn explain(&self, error: &io::Error) -> Reading {
-        let asked = kill(self.pid, None);
-        let dead = Entry::of(self.pid).is_some_and(|entry| entry.is_dead());
-        let missing = error.kind() == io::ErrorKind::NotFound;
-        if dead || asked == Err(Errno::ESRCH) || (missing && asked.is_ok()) {
+        let probe = kill(self.pid, None);
+        let is_dead = Entry::of(self.pid).is_some_and(|entry| entry.is_dead());
+        let lacks_file = probe.is_ok() && error.kind() == io::ErrorKind::NotFound;
+
+        if is_dead || probe == Err(Errno::ESRCH) || lacks_file {
             Reading::Not(NotHeld::Gone)
         } else {
             Reading::Unreadable(error.to_string())

@@ -35,15 +35,17 @@ enum StopReason {
 #[derive(Clone, Debug, Hash)]
 struct Stopping {
     why: StopReason,
+    /// When the next SIGKILL is due.
     kill_at: Tick,
-    /// When the first SIGKILL was due.
-    since: Option<Tick>,
-    /// Whether the survivors were reported.
-    reported: bool,
+    /// When the first SIGKILL was ordered.
+    killing_since: Option<Tick>,
+    has_reported_survivors: bool,
 }
 
-/// The interval between kills while processes remain: initially, and after [`ABANDON_AFTER`].
-const KILL_AGAIN: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// The interval between kills while processes remain.
+const KILL_AGAIN: Duration = Duration::from_millis(50);
+/// The same interval after [`ABANDON_AFTER`].
+const KILL_AGAIN_WHEN_STUCK: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL to report the survivors.
 const REPORT_SURVIVORS_AFTER: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL a lost run ends, even with survivors, because
@@ -155,18 +157,21 @@ impl Supervisor {
     }
 
     fn is_stopping_for_loss(&self) -> bool {
-        matches!(&self.phase, RunPhase::Stopping(stop) if matches!(stop.why, StopReason::Lost(_)))
+        match &self.phase {
+            RunPhase::Stopping(stopping) => matches!(stopping.why, StopReason::Lost(_)),
+            _ => false,
+        }
     }
 
     /// Returns when [`Event::Timer`] is due at the latest.
     #[must_use]
     pub(crate) fn wake_at(&self) -> Option<Tick> {
-        let own = match &self.phase {
+        let phase_deadline = match &self.phase {
             RunPhase::Stopping(stopping) => Some(stopping.kill_at),
             RunPhase::Running => self.timeout_at,
             _ => return self.lease.wake_at(),
         };
-        let moments = [own, self.report_at, self.lease.wake_at()];
+        let moments = [phase_deadline, self.report_at, self.lease.wake_at()];
         moments.into_iter().flatten().min()
     }
 
@@ -192,16 +197,19 @@ impl Supervisor {
         if let RunPhase::Done = self.phase {
             return actions;
         }
+
         // A service manager signals dblock first, and the job right after it. If dblock finds both
         // the signal and the job's end, the job may have ended because it was told to.
-        let has_ended = |event: &Event| matches!(event, Event::JobEnded(_));
-        let stop_signal = events.iter().find_map(|event| match event {
-            Event::Signal(sig) if sig.asks_to_stop() => Some(*sig),
-            _ => None,
-        });
-        if events.iter().any(has_ended) {
-            self.stopped_by = self.stopped_by.or(stop_signal);
+        let has_job_ended = events
+            .iter()
+            .any(|event| matches!(event, Event::JobEnded(_)));
+        if has_job_ended && self.stopped_by.is_none() {
+            self.stopped_by = events.iter().find_map(|event| match event {
+                Event::Signal(sig) if sig.asks_to_stop() => Some(*sig),
+                _ => None,
+            });
         }
+
         for event in events {
             self.handle(event, now, &mut actions);
         }
@@ -211,10 +219,10 @@ impl Supervisor {
 
     fn handle(&mut self, event: Event, now: Tick, actions: &mut Vec<Action>) {
         match event {
-            Event::Signal(sig) => self.signal(sig, now, actions),
+            Event::Signal(sig) => self.on_signal(sig, now, actions),
             Event::Answer(sent, reply) => {
                 if let Some(attempt) = self.lease.answer(sent, reply, now) {
-                    self.renewal(attempt, now, actions);
+                    self.on_renewal(attempt, now, actions);
                 }
             }
             Event::Started => self.timeout_at = self.plan.timeout.map(|length| now + length),
@@ -222,49 +230,52 @@ impl Supervisor {
                 Unstarted::TooLate => self.end(Outcome::Unproven(fault.text), now),
                 _ => self.end(Outcome::NotStarted(fault), now),
             },
-            Event::JobStopped(by_terminal) => self.stopped(by_terminal, now, actions),
+            Event::JobStopped(by_terminal) => self.on_job_stopped(by_terminal, now, actions),
             // Somebody continued the job without dblock, which is stopped only
             // because the job was.
             Event::JobContinued => {
-                if std::mem::take(&mut self.suspended) {
+                if self.suspended {
+                    self.suspended = false;
                     actions.push(Action::ContinueGroup);
                 }
             }
             Event::JobInterrupted(number) => self.interrupted = Some(number),
             Event::JobEnded(ended) => self.ended = Some(ended),
-            Event::JobLeft => self.left(now, actions),
+            Event::JobLeft => self.on_leftovers(now, actions),
             Event::GuardExpired => {
                 self.lease.lose(Loss::Late(self.lease.last_error()));
                 // Handle it now, or an exit in the same batch would look like a normal one.
                 if let Some(loss) = self.lease.loss(now).cloned() {
-                    self.lost(loss, now, actions);
+                    self.on_lease_lost(loss, now, actions);
                 }
             }
-            Event::GuardDied => self.guard_died(now, actions),
-            Event::JobGone => self.gone(now),
+            Event::GuardDied => self.on_guard_died(now, actions),
+            Event::JobGone => self.on_job_gone(now),
             Event::Timer => {}
         }
     }
 
     /// Handles a stopped job. If another process paused it, the terminal is not involved, and the
     /// job keeps its lease until it is continued.
-    fn stopped(&mut self, by_terminal: Option<i32>, now: Tick, actions: &mut Vec<Action>) {
-        let forwarded = self.stop_forwarded_at.take();
-        let RunPhase::Running = self.phase else {
+    fn on_job_stopped(&mut self, by_terminal: Option<i32>, now: Tick, actions: &mut Vec<Action>) {
+        let forwarded_at = self.stop_forwarded_at.take();
+        if !matches!(self.phase, RunPhase::Running) {
             return;
-        };
+        }
+
         let action = match by_terminal {
             Some(number) => Action::StopGroup(number),
             // A stop sent only to dblock must not stop the rest of its group.
-            None if forwarded.is_some_and(|then| now - then < STOP_TIMEOUT) => Action::StopSelf,
+            None if forwarded_at.is_some_and(|at| now - at < STOP_TIMEOUT) => Action::StopSelf,
             None => return,
         };
         self.suspended = true;
         actions.push(action);
     }
 
-    fn signal(&mut self, sig: Sig, now: Tick, actions: &mut Vec<Action>) {
+    fn on_signal(&mut self, sig: Sig, now: Tick, actions: &mut Vec<Action>) {
         self.was_asked_to_stop |= sig.asks_to_stop();
+
         match &mut self.phase {
             RunPhase::Waiting if sig.ends_by_default() => self.end(Outcome::Interrupted(sig), now),
             // Confirm the lease before the job continues.
@@ -277,7 +288,10 @@ impl Supervisor {
                 self.begin_stop(StopReason::Signal, now + self.plan.kill_after);
             }
             RunPhase::Stopping(Stopping { kill_at, .. }) if sig.asks_to_stop() => {
-                *kill_at = (now + (*kill_at - now) / 2).min(*kill_at);
+                // Each further request halves the time that is left until SIGKILL.
+                if now < *kill_at {
+                    *kill_at = now + (*kill_at - now) / 2;
+                }
                 actions.push(self.forward_stop_signal(sig));
             }
             RunPhase::Running | RunPhase::Stopping(_) => {
@@ -309,17 +323,23 @@ impl Supervisor {
 
     /// Returns the request for the first process, or `None` if all processes have to get it.
     fn stop_first(&mut self, sig: Sig) -> Option<Action> {
-        self.signal_for_the_rest = self.spares_the_rest().then_some(sig);
-        self.signal_for_the_rest.map(Action::StopFirst)
+        if self.spares_the_rest() {
+            self.signal_for_the_rest = Some(sig);
+            Some(Action::StopFirst(sig))
+        } else {
+            self.signal_for_the_rest = None;
+            None
+        }
     }
 
-    fn renewal(&mut self, attempt: Renewal, now: Tick, actions: &mut Vec<Action>) {
+    fn on_renewal(&mut self, attempt: Renewal, now: Tick, actions: &mut Vec<Action>) {
         match attempt {
             Renewal::Renewed { took, failures } => {
                 if failures > 1 {
                     actions.push(Action::Say(Note::Recovered));
                 }
                 actions.push(Action::Say(Note::Renewed(took)));
+
                 if let RunPhase::Running | RunPhase::Stopping(_) = self.phase {
                     actions.push(Action::Extend(self.lease.kill_at()));
                 }
@@ -342,26 +362,28 @@ impl Supervisor {
     }
 
     /// A job without a guard must not continue.
-    fn guard_died(&mut self, now: Tick, actions: &mut Vec<Action>) {
+    fn on_guard_died(&mut self, now: Tick, actions: &mut Vec<Action>) {
         // A job that is already being killed keeps the known reason: dblock itself
         // kills a guard that is too slow.
-        let killing =
-            matches!(&self.phase, RunPhase::Stopping(stopping) if stopping.since.is_some());
-        if !killing {
-            // The lease's row is still ours, and is deleted at the end.
-            self.lease.lose(Loss::GuardDied);
-            self.stop_for(Loss::GuardDied, now, now, actions);
+        if let RunPhase::Stopping(stopping) = &self.phase
+            && stopping.killing_since.is_some()
+        {
+            return;
         }
+
+        // The lease's row is still ours, and is deleted at the end.
+        self.lease.lose(Loss::GuardDied);
+        self.stop_for(Loss::GuardDied, now, now, actions);
     }
 
     /// The lease is lost: stops the job before anybody else can be granted the key.
-    fn lost(&mut self, loss: Loss, now: Tick, actions: &mut Vec<Action>) {
-        let own = self.lease.kill_at();
+    fn on_lease_lost(&mut self, loss: Loss, now: Tick, actions: &mut Vec<Action>) {
+        let lease_deadline = self.lease.kill_at();
         // A stopped job must not execute another instruction.
-        let kill_at = if self.suspended || own <= now {
+        let kill_at = if self.suspended || lease_deadline <= now {
             now
         } else {
-            own.min(now + self.plan.kill_after)
+            lease_deadline.min(now + self.plan.kill_after)
         };
         self.stop_for(loss, kill_at, now, actions);
     }
@@ -372,6 +394,7 @@ impl Supervisor {
             RunPhase::Stopping(stop) if !self.is_stopping_for_loss() => kill_at.min(stop.kill_at),
             _ => return,
         };
+
         actions.push(Action::Say(Note::Stopping(loss.clone())));
         if kill_at > now {
             actions.push(self.terminate());
@@ -383,16 +406,17 @@ impl Supervisor {
         self.phase = RunPhase::Stopping(Stopping {
             why,
             kill_at,
-            since: None,
-            reported: false,
+            killing_since: None,
+            has_reported_survivors: false,
         });
     }
 
     /// The first process has ended, and other members of its group still run.
-    fn left(&mut self, now: Tick, actions: &mut Vec<Action>) {
+    fn on_leftovers(&mut self, now: Tick, actions: &mut Vec<Action>) {
         if !matches!(self.phase, RunPhase::Running) {
             return;
         }
+
         match self.plan.leftovers {
             Leftovers::Wait => self.report_at = Some(now + REPORT_LEFTOVERS_AFTER),
             Leftovers::Kill => {
@@ -402,18 +426,19 @@ impl Supervisor {
             Leftovers::Leave => {
                 // The guard must not kill the leftover processes, however long the release takes.
                 actions.push(Action::Extend(now + A_DAY));
-                self.gone(now);
+                self.on_job_gone(now);
             }
         }
     }
 
     /// No process of the job is left.
-    fn gone(&mut self, now: Tick) {
+    fn on_job_gone(&mut self, now: Tick) {
         let why = match &self.phase {
             RunPhase::Running => None,
             RunPhase::Stopping(stopping) => Some(stopping.why.clone()),
             _ => return,
         };
+
         let outcome = match (why, self.ended) {
             (Some(StopReason::Lost(loss)), ended) => Outcome::Lost(loss, ended),
             (_, None) => Outcome::Unseen,
@@ -427,16 +452,20 @@ impl Supervisor {
 
     /// The job is over: releases the lease.
     fn end(&mut self, outcome: Outcome, now: Tick) {
-        // A revoked lease is released as after a normal end, because somebody waits
-        // for it.
-        let lost = matches!(&outcome, Outcome::Lost(loss, _) if !matches!(loss, Loss::Revoked(_)));
+        let is_lost = match outcome {
+            // A revoked lease is released as after a normal end, because somebody waits for it.
+            Outcome::Lost(Loss::Revoked(_), _) => false,
+            Outcome::Lost(..) => true,
+            _ => false,
+        };
         let end = match outcome.end() {
             End::Finished { .. } => End::Finished {
                 succeeded: self.is_success(&outcome),
             },
             End::Dropped => End::Dropped,
         };
-        self.lease.give_back(end, lost, now);
+        self.lease.give_back(end, is_lost, now);
+
         if self.must_be_recorded(&outcome) {
             self.lease.retry_until_expiry();
         } else if self.was_asked_to_stop {
@@ -457,103 +486,131 @@ impl Supervisor {
     /// Appends the actions whose deadlines have passed.
     fn check_deadlines(&mut self, now: Tick, actions: &mut Vec<Action>) {
         match &self.phase {
-            RunPhase::Waiting => {
-                if let Some(why) = self.lease.unproven(now) {
-                    self.phase = RunPhase::Over(Outcome::Unproven(why.to_owned()));
-                } else if !self.lease.is_being_proven() {
-                    self.phase = RunPhase::Running;
-                    actions.push(Action::Start(self.lease.kill_at()));
-                }
-            }
-            RunPhase::Running | RunPhase::Stopping(_) => {
-                let timed_out = self.timeout_at.is_some_and(|moment| now >= moment);
-                let is_loss = self.is_stopping_for_loss();
-                if !is_loss && let Some(loss) = self.lease.loss(now).cloned() {
-                    self.lost(loss, now, actions);
-                } else if timed_out && matches!(self.phase, RunPhase::Running) {
-                    actions.push(self.terminate());
-                    self.begin_stop(StopReason::Timeout, now + self.plan.kill_after);
-                }
-                if !self.spares_the_rest() {
-                    actions.extend(self.signal_for_the_rest.take().map(Action::Forward));
-                }
-                self.kill(now, actions);
-                if self.report_at.take_if(|moment| now >= *moment).is_some() {
-                    actions.push(Action::ReportSurvivors(Survivors::Leftovers));
-                }
-            }
+            RunPhase::Waiting => self.start_if_proven(now, actions),
+            RunPhase::Running | RunPhase::Stopping(_) => self.check_job_deadlines(now, actions),
             RunPhase::Over(_) | RunPhase::Done => {}
         }
-        while let Some(step) = self.lease.next_step(now) {
-            actions.extend(match step {
-                StoreRequest::Renew => Some(Action::Renew),
-                StoreRequest::Peek(deadline) => Some(Action::Peek(deadline)),
-                StoreRequest::Release(end) => Some(Action::Release(end)),
-                StoreRequest::ForgetRefusals => Some(Action::ForgetRefusals),
-                StoreRequest::Record => self.outcome().cloned().map(Action::Record),
-            });
-        }
+
+        self.make_store_requests(now, actions);
         self.finish(now, actions);
     }
 
+    fn start_if_proven(&mut self, now: Tick, actions: &mut Vec<Action>) {
+        if let Some(why) = self.lease.unproven(now) {
+            self.phase = RunPhase::Over(Outcome::Unproven(why.to_owned()));
+        } else if !self.lease.is_being_proven() {
+            self.phase = RunPhase::Running;
+            actions.push(Action::Start(self.lease.kill_at()));
+        }
+    }
+
+    fn check_job_deadlines(&mut self, now: Tick, actions: &mut Vec<Action>) {
+        let timed_out = self.timeout_at.is_some_and(|at| now >= at);
+        if !self.is_stopping_for_loss()
+            && let Some(loss) = self.lease.loss(now).cloned()
+        {
+            self.on_lease_lost(loss, now, actions);
+        } else if timed_out && matches!(self.phase, RunPhase::Running) {
+            actions.push(self.terminate());
+            self.begin_stop(StopReason::Timeout, now + self.plan.kill_after);
+        }
+
+        // With `KillMode::Mixed`, the other processes get the request to stop once the first one
+        // has exited, or the lease was taken away.
+        if !self.spares_the_rest()
+            && let Some(sig) = self.signal_for_the_rest.take()
+        {
+            actions.push(Action::Forward(sig));
+        }
+
+        self.kill_if_due(now, actions);
+
+        if self.report_at.is_some_and(|at| now >= at) {
+            self.report_at = None;
+            actions.push(Action::ReportSurvivors(Survivors::Leftovers));
+        }
+    }
+
+    fn make_store_requests(&mut self, now: Tick, actions: &mut Vec<Action>) {
+        while let Some(request) = self.lease.next_step(now) {
+            match request {
+                StoreRequest::Renew => actions.push(Action::Renew),
+                StoreRequest::Peek(deadline) => actions.push(Action::Peek(deadline)),
+                StoreRequest::Release(end) => actions.push(Action::Release(end)),
+                StoreRequest::ForgetRefusals => actions.push(Action::ForgetRefusals),
+                StoreRequest::Record => {
+                    if let Some(outcome) = self.outcome() {
+                        actions.push(Action::Record(outcome.clone()));
+                    }
+                }
+            }
+        }
+    }
+
     /// Keeps killing whatever has survived SIGTERM.
-    fn kill(&mut self, now: Tick, actions: &mut Vec<Action>) {
+    fn kill_if_due(&mut self, now: Tick, actions: &mut Vec<Action>) {
         let RunPhase::Stopping(stopping) = &mut self.phase else {
             return;
         };
         if now < stopping.kill_at {
             return;
         }
-        let since = *stopping.since.get_or_insert(now);
-        let is_stuck = now - since >= ABANDON_AFTER;
-        stopping.kill_at = now + if is_stuck { KILL_AGAIN.1 } else { KILL_AGAIN.0 };
-        if since == now && matches!(stopping.why, StopReason::Signal | StopReason::Leftovers) {
-            let first_signal = self
-                .stopped_by
-                .filter(|_| stopping.why == StopReason::Signal);
-            actions.push(Action::Say(Note::Killing(
-                first_signal.unwrap_or(Sig::Term),
-            )));
+
+        let killing_since = *stopping.killing_since.get_or_insert(now);
+        let is_first_kill = killing_since == now;
+        let is_stuck = now - killing_since >= ABANDON_AFTER;
+        let interval = if is_stuck {
+            KILL_AGAIN_WHEN_STUCK
+        } else {
+            KILL_AGAIN
+        };
+        stopping.kill_at = now + interval;
+
+        if is_first_kill {
+            match stopping.why {
+                StopReason::Signal => {
+                    let first_signal = self.stopped_by.unwrap_or(Sig::Term);
+                    actions.push(Action::Say(Note::Killing(first_signal)));
+                }
+                StopReason::Leftovers => actions.push(Action::Say(Note::Killing(Sig::Term))),
+                StopReason::Timeout | StopReason::Lost(_) => {}
+            }
         }
-        actions.push(Action::Kill(match stopping.why {
+
+        let scope = match stopping.why {
             StopReason::Leftovers => Scope::Group,
             StopReason::Signal | StopReason::Timeout | StopReason::Lost(_) => Scope::Tree,
-        }));
-        if now - since >= REPORT_SURVIVORS_AFTER && !stopping.reported {
-            stopping.reported = true;
+        };
+        actions.push(Action::Kill(scope));
+
+        if now - killing_since >= REPORT_SURVIVORS_AFTER && !stopping.has_reported_survivors {
+            stopping.has_reported_survivors = true;
             actions.push(Action::ReportSurvivors(Survivors::Unkillable));
         }
+
         // The lease is kept as long as it is ours, even with survivors.
         if is_stuck && self.is_stopping_for_loss() && self.lease.may_be_taken(now) {
             self.lease.abandon();
             self.ended = None;
-            self.gone(now);
+            self.on_job_gone(now);
         }
     }
 
     /// Ends the run when the lease has been released, or cannot be.
     fn finish(&mut self, now: Tick, actions: &mut Vec<Action>) {
-        let Some(outcome) = self.outcome().filter(|_| self.lease.is_over()).cloned() else {
+        if !self.lease.is_over() {
+            return;
+        }
+        let Some(outcome) = self.outcome().cloned() else {
             return;
         };
         self.phase = RunPhase::Done;
+
         // The loss of a lease has already been reported.
         if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
-            let left = self.lease.expires_at() - now;
-            if let Some(Loss::Taken(_)) = self.lease.loss(now) {
-                // The guard saw the job end within the lease. Once the lease has run out, a missing
-                // row only means that the next holder has taken over.
-                if now < self.lease.kill_at() {
-                    actions.push(Action::Say(Note::LostBefore));
-                }
-            } else if let Some(why) = self.lease.not_released()
-                && (!left.is_zero() || self.must_be_recorded(&outcome))
-            {
-                actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
-            } else if let Some(why) = self.lease.unconfirmed() {
-                actions.push(Action::Say(Note::Unconfirmed(why.to_string())));
-            }
+            self.warn_about_release(&outcome, now, actions);
         }
+
         // The rest of dblock's process group was in the background, and missed the signal.
         if let Outcome::Ended(Ended::Signaled(number)) = outcome
             && self.interrupted == Some(number)
@@ -561,6 +618,24 @@ impl Supervisor {
             actions.push(Action::SignalGroup(number));
         }
         actions.push(Action::Finish(outcome));
+    }
+
+    /// Tells the user if the release found the lease taken, has failed, or is not confirmed.
+    fn warn_about_release(&mut self, outcome: &Outcome, now: Tick, actions: &mut Vec<Action>) {
+        let left = self.lease.expires_at() - now;
+        if let Some(Loss::Taken(_)) = self.lease.loss(now) {
+            // The guard saw the job end within the lease. Once the lease has run out, a missing
+            // row only means that the next holder has taken over.
+            if now < self.lease.kill_at() {
+                actions.push(Action::Say(Note::LostBefore));
+            }
+        } else if let Some(why) = self.lease.not_released()
+            && (!left.is_zero() || self.must_be_recorded(outcome))
+        {
+            actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
+        } else if let Some(why) = self.lease.unconfirmed() {
+            actions.push(Action::Say(Note::Unconfirmed(why.to_string())));
+        }
     }
 }
 
