@@ -61,8 +61,10 @@ unsafe extern "C" fn free(memory: *mut c_void) {
 unsafe extern "C" fn realloc(memory: *mut c_void, new: c_int) -> *mut c_void {
     // SAFETY: as in `size`.
     unsafe {
-        let (block, old) = (memory.byte_sub(HEADER).cast(), layout(size(memory)));
-        with_header(alloc::realloc(block, old, layout(new).size()), new)
+        let block = memory.byte_sub(HEADER).cast();
+        let old_layout = layout(size(memory));
+        let resized = alloc::realloc(block, old_layout, layout(new).size());
+        with_header(resized, new)
     }
 }
 

@@ -16,15 +16,18 @@ const OF_CONTENTS: [&[u8]; 2] = [b"security.ima", b"security.evm"];
 
 /// Gives a new file the attributes of another, in place of those that it has inherited.
 pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
-    let (wanted, inherited) = (read(from)?, read(to)?);
+    let wanted = read(from)?;
+    let inherited = read(to)?;
+
     for name in inherited.keys().filter(|name| !wanted.contains_key(*name)) {
         // Ignore errors: a security label cannot be removed, and the old file did not need one.
         fremovexattr(to, &**name).ok();
     }
-    for (name, value) in wanted
-        .iter()
-        .filter(|(name, value)| inherited.get(*name) != Some(value))
-    {
+
+    for (name, value) in &wanted {
+        if inherited.get(name) == Some(value) {
+            continue;
+        }
         fsetxattr(to, &**name, value, XattrFlags::empty()).map_err(|error| {
             let name = String::from_utf8_lossy(name);
             io::Error::other(format!("cannot keep its attribute {name}: {error}"))
@@ -34,12 +37,14 @@ pub(crate) fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
 }
 
 fn read(file: &File) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
-    let (mut names, mut value) = (vec![0_u8; SIZE_MAX], vec![0_u8; SIZE_MAX]);
+    let mut names = vec![0_u8; SIZE_MAX];
     let length = match flistxattr(file, &mut names[..]) {
         Err(Errno::NOTSUP) => 0,
         listed => listed?,
     };
+
     let mut attributes = BTreeMap::new();
+    let mut value = vec![0_u8; SIZE_MAX];
     for name in names[..length].split(|byte| *byte == 0) {
         if !name.is_empty() && !OF_CONTENTS.contains(&name) {
             let length = fgetxattr(file, name, &mut value[..])?;

@@ -153,11 +153,17 @@ impl Timer {
     )]
     pub(crate) fn set(&self, moment: Option<Tick>) -> nix::Result<()> {
         // Zero disarms it.
-        let at = moment.map_or(Duration::ZERO, |tick| tick.0.max(Duration::from_nanos(1)));
+        let at = match moment {
+            Some(tick) => tick.0.max(Duration::from_nanos(1)),
+            None => Duration::ZERO,
+        };
         let fields = [0, 0, at.as_secs(), at.subsec_nanos().into()];
         let spec = fields.map(|field| libc::c_long::from(i32::try_from(field).unwrap_or(i32::MAX)));
-        let (timer, flags) = (self.as_fd().as_raw_fd(), libc::TFD_TIMER_ABSTIME);
-        let (new, old) = (spec.as_ptr(), std::ptr::null_mut::<libc::c_long>());
+
+        let timer = self.as_fd().as_raw_fd();
+        let flags = libc::TFD_TIMER_ABSTIME;
+        let new = spec.as_ptr();
+        let old = std::ptr::null_mut::<libc::c_long>();
         // SAFETY: the kernel only reads `spec`, whose four longs are its itimerspec.
         let result = unsafe { libc::syscall(libc::SYS_timerfd_settime, timer, flags, new, old) };
         Errno::result(result).map(drop)

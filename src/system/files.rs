@@ -19,11 +19,13 @@ const WRITER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reads a file with settings, which may be a pipe.
 pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
-    let mut options = File::options();
-    let options = options.read(true).custom_flags(OFlag::O_NONBLOCK.bits());
-    let file = options.open(path)?;
+    let file = File::options()
+        .read(true)
+        .custom_flags(OFlag::O_NONBLOCK.bits())
+        .open(path)?;
     let mut bytes = Vec::new();
     let mut limited = (&file).take(SIZE_MAX + 1);
+
     let is_pipe = file.metadata()?.file_type().is_fifo();
     if is_pipe && !clock::await_readable(&[file.as_fd()], WRITER_TIMEOUT)? {
         // A writer that is merely slow makes the read fail with EAGAIN: see pipe(7).
@@ -32,6 +34,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
             return Err(io::Error::other("it is a pipe that nothing writes to"));
         }
     }
+
     fcntl(&file, FcntlArg::F_SETFL(OFlag::empty()))?;
     limited.read_to_end(&mut bytes)?;
     if limited.limit() == 0 {
@@ -58,27 +61,38 @@ pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
 /// Undoes what Windows does to text: a byte-order mark, UTF-16 after such a mark, and CRLF.
 /// All other bytes stay, UTF-8 or not.
 pub(crate) fn as_text(bytes: &[u8]) -> Vec<u8> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<_> = rest.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16(&units).map_or_else(|_| bytes.to_vec(), String::into_bytes)
+    let decoded = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16_to_utf8(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16_to_utf8(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] => Some(rest.to_vec()),
+        _ => None,
     };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => rest.to_vec(),
-    };
-    let kept = (0..text.len()).filter(|&at| !text[at..].starts_with(b"\r\n"));
-    kept.map(|at| text[at]).collect()
+    let text = decoded.as_deref().unwrap_or(bytes);
+
+    (0..text.len())
+        .filter(|&at| !text[at..].starts_with(b"\r\n"))
+        .map(|at| text[at])
+        .collect()
+}
+
+fn utf16_to_utf8(bytes: &[u8], to_unit: fn([u8; 2]) -> u16) -> Option<Vec<u8>> {
+    let (pairs, _) = bytes.as_chunks();
+    let units: Vec<u16> = pairs.iter().copied().map(to_unit).collect();
+    String::from_utf16(&units).ok().map(String::into_bytes)
 }
 
 /// Expands a leading `~`, `$HOME` or `${HOME}`, which no shell does in a file or after `=`.
 /// A file that exists under the literal name takes precedence.
 pub(crate) fn expand_home(path: &Path) -> PathBuf {
-    let mut names = ["~", "$HOME", "${HOME}"].into_iter();
-    let rest = names.find_map(|home| path.strip_prefix(home).ok());
-    let rest = rest.filter(|_| !path.exists());
-    let expanded = rest.and_then(|rest| Some(std::env::home_dir()?.join(rest)));
-    expanded.unwrap_or_else(|| path.to_owned())
+    for prefix in ["~", "$HOME", "${HOME}"] {
+        if let Ok(rest) = path.strip_prefix(prefix)
+            && !path.exists()
+            && let Some(home) = std::env::home_dir()
+        {
+            return home.join(rest);
+        }
+    }
+    path.to_owned()
 }
 
 /// Reads a text file that has to be Unicode.

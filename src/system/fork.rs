@@ -30,6 +30,7 @@ pub(crate) fn spawn<T>(
     body: impl FnOnce(SigSet) -> io::Result<()>,
 ) -> io::Result<(Pid, T)> {
     let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+
     // SAFETY: there is no other thread that could hold a lock at the fork.
     let child = match unsafe { unistd::fork() } {
         Ok(ForkResult::Child) => {
@@ -39,12 +40,14 @@ pub(crate) fn spawn<T>(
                 origin::rename(name);
                 body(mask)
             }));
+            let status = if matches!(result, Ok(Ok(()))) { 0 } else { 1 };
             // SAFETY: ends the process without running the caller's clean-up.
-            unsafe { nix::libc::_exit(i32::from(!matches!(result, Ok(Ok(()))))) }
+            unsafe { nix::libc::_exit(status) }
         }
         Ok(ForkResult::Parent { child }) => Ok(child),
         Err(error) => Err(error),
     };
+
     mask.thread_set_mask()?;
     Ok((child?, kept))
 }
@@ -80,6 +83,7 @@ pub(crate) fn release_streams() {
 #[expect(unsafe_code, reason = "nothing in this process owns those descriptors")]
 pub(crate) fn leave_caller() -> io::Result<()> {
     unistd::setsid()?;
+
     let log = io::stderr().as_fd().try_clone_to_owned().map(File::from);
     release_streams();
     if let Ok(log) = log
@@ -87,12 +91,8 @@ pub(crate) fn leave_caller() -> io::Result<()> {
     {
         unistd::dup2_stderr(&log)?;
     }
-    let listed = fs::read_dir("/proc/self/fd")
-        .into_iter()
-        .flatten()
-        .flatten();
-    let numbers = listed.filter_map(|file| file.file_name().to_str()?.parse().ok());
-    for number in numbers.filter(|number| *number > 2).collect::<Vec<i32>>() {
+
+    for number in descriptors_above_stderr() {
         // SAFETY: dblock opens everything with FD_CLOEXEC, so a descriptor without the flag is
         // inherited.
         unsafe {
@@ -102,6 +102,17 @@ pub(crate) fn leave_caller() -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+fn descriptors_above_stderr() -> Vec<i32> {
+    let Ok(files) = fs::read_dir("/proc/self/fd") else {
+        return Vec::new();
+    };
+    files
+        .flatten()
+        .filter_map(|file| file.file_name().to_str()?.parse().ok())
+        .filter(|number| *number > 2)
+        .collect()
 }
 
 /// One end of a socket that carries whole messages and never blocks.
@@ -125,19 +136,24 @@ impl Channel {
     /// Returns the next message, or `None` if the other end is closed. Fails with
     /// `WouldBlock` if there is none yet.
     pub(crate) fn receive<T: DeserializeOwned>(&self) -> io::Result<Option<T>> {
+        let length = self.read(&mut [], MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC)?;
+        if length == 0 {
+            return Ok(None);
+        }
+
+        let mut text = vec![0; length];
+        self.read(&mut text, MsgFlags::empty())?;
+        Ok(Some(serde_json::from_slice(&text)?))
+    }
+
+    fn read(&self, buffer: &mut [u8], flags: MsgFlags) -> nix::Result<usize> {
         let socket = self.0.as_raw_fd();
-        let read = |buffer: &mut [u8], flags| match recv(socket, buffer, flags) {
+        match recv(socket, buffer, flags) {
             // The other end was closed before it had read everything. The kernel reports
             // this once, before it delivers the messages from that end.
             Err(Errno::ECONNRESET) => recv(socket, buffer, flags),
             result => result,
-        };
-        let mut text = vec![0; read(&mut [], MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC)?];
-        if text.is_empty() {
-            return Ok(None);
         }
-        read(&mut text, MsgFlags::empty())?;
-        Ok(Some(serde_json::from_slice(&text)?))
     }
 }
 

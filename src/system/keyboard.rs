@@ -2,8 +2,10 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _};
+use std::iter::Peekable;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::OpenOptionsExt as _;
+use std::str::Chars;
 
 use nix::libc;
 use nix::sys::termios::SpecialCharacterIndices::{VMIN, VTIME};
@@ -40,12 +42,14 @@ impl Keyboard {
             .read(true)
             .custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY)
             .open("/dev/tty")?;
+
         let before = tcgetattr(&tty)?;
         let mut during = before.clone();
         during.local_flags -= LocalFlags::ICANON | LocalFlags::ECHO;
         during.control_chars[VMIN as usize] = 1;
         during.control_chars[VTIME as usize] = 0;
         tcsetattr(&tty, SetArg::TCSANOW, &during)?;
+
         Ok(Self {
             tty,
             before,
@@ -73,8 +77,10 @@ impl AsFd for Keyboard {
 impl Drop for Keyboard {
     fn drop(&mut self) {
         // After SIGSTOP, a shell may have set modes of its own, which must stay.
-        let flags = |modes: &Termios| (modes.local_flags, modes.input_flags);
-        if tcgetattr(&self.tty).is_ok_and(|now| flags(&now) == flags(&self.during)) {
+        if let Ok(now) = tcgetattr(&self.tty)
+            && now.local_flags == self.during.local_flags
+            && now.input_flags == self.during.input_flags
+        {
             tcsetattr(&self.tty, SetArg::TCSANOW, &self.before).ok();
         }
     }
@@ -85,31 +91,41 @@ pub(crate) fn decode(input: &str) -> Vec<Press> {
     let mut letters = input.chars().peekable();
     let mut presses = Vec::new();
     while let Some(letter) = letters.next() {
-        presses.push(match letter {
+        match letter {
             '\x1b' if letters.next_if(|next| matches!(next, '[' | 'O')).is_some() => {
-                let parameters = std::iter::from_fn(|| letters.next_if(|next| *next < '@'));
-                let mut sequence: String = parameters.collect();
-                sequence.extend(letters.next());
-                match sequence.as_str() {
-                    "A" => Press::Up,
-                    "B" => Press::Down,
-                    "C" => Press::Right,
-                    "D" => Press::Left,
-                    "H" | "1~" | "7~" => Press::Home,
-                    "F" | "4~" | "8~" => Press::End,
-                    "5~" => Press::PageUp,
-                    "6~" => Press::PageDown,
-                    _ => continue,
+                if let Some(press) = decode_sequence(&mut letters) {
+                    presses.push(press);
                 }
             }
-            '\x1b' => Press::Escape,
-            '\r' | '\n' => Press::Enter,
-            '\x7f' | '\x08' => Press::Backspace,
-            _ if letter.is_control() => continue,
-            _ => Press::Letter(letter),
-        });
+            '\x1b' => presses.push(Press::Escape),
+            '\r' | '\n' => presses.push(Press::Enter),
+            '\x7f' | '\x08' => presses.push(Press::Backspace),
+            _ if letter.is_control() => {}
+            _ => presses.push(Press::Letter(letter)),
+        }
     }
     presses
+}
+
+/// Consumes what follows `ESC [` or `ESC O`: any parameters, and one final character.
+fn decode_sequence(letters: &mut Peekable<Chars<'_>>) -> Option<Press> {
+    let mut sequence = String::new();
+    while let Some(parameter) = letters.next_if(|next| *next < '@') {
+        sequence.push(parameter);
+    }
+    sequence.push(letters.next()?);
+
+    match sequence.as_str() {
+        "A" => Some(Press::Up),
+        "B" => Some(Press::Down),
+        "C" => Some(Press::Right),
+        "D" => Some(Press::Left),
+        "H" | "1~" | "7~" => Some(Press::Home),
+        "F" | "4~" | "8~" => Some(Press::End),
+        "5~" => Some(Press::PageUp),
+        "6~" => Some(Press::PageDown),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -26,10 +26,12 @@ impl NoticeListener {
     /// Returns whether this user or root has sent a notice since the last call.
     pub(crate) fn take_notice(&self) -> bool {
         // Bounded, so that other users cannot stall the caller with a flood of connections.
-        let connections = self.0.incoming().map_while(Result::ok).take(64);
-        let mut peers =
-            connections.flat_map(|stream| socket::getsockopt(&stream, sockopt::PeerCredentials));
-        peers.any(|peer| peer.uid() == 0 || peer.uid() == geteuid().as_raw())
+        self.0
+            .incoming()
+            .map_while(Result::ok)
+            .take(64)
+            .filter_map(|stream| socket::getsockopt(&stream, sockopt::PeerCredentials).ok())
+            .any(|peer| peer.uid() == 0 || peer.uid() == geteuid().as_raw())
     }
 }
 

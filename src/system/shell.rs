@@ -11,10 +11,13 @@ type Letters<'a> = Peekable<CharIndices<'a>>;
 /// Quotes a word for a shell, if necessary.
 #[must_use]
 pub fn quote(word: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "_-./:=@%+,".contains(c);
+    let is_plain = word
+        .chars()
+        .all(|c| c.is_alphanumeric() || "_-./:=@%+,".contains(c));
     // zsh replaces `=name` by the path of that program.
     let is_expanded = word.starts_with('=') && word.len() > 1;
-    if !word.is_empty() && word.chars().all(plain) && !is_expanded {
+
+    if !word.is_empty() && is_plain && !is_expanded {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
@@ -28,10 +31,12 @@ pub(crate) fn quote_for_any_shell(word: &str) -> String {
     if word == "%self" {
         return format!("'{word}'");
     }
+
     let quoted = quote(word);
     if quoted == word {
         return quoted;
     }
+
     let mut inside = String::new();
     let mut letters = word.chars().peekable();
     while let Some(letter) = letters.next() {
@@ -86,6 +91,7 @@ fn skip_until(end: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> 
     if depth > DEPTH_MAX {
         return None;
     }
+
     loop {
         // The order of the arms matters: within single quotes nothing is special, within backticks
         // only a backslash, and within double quotes also a substitution.

@@ -74,7 +74,8 @@ impl Sig {
     /// Returns the signal with this number, if it is one of these.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
-        Some(Self::NUMBERS.iter().find(|(_, known)| *known == number)?.0)
+        let (sig, _) = Self::NUMBERS.iter().find(|(_, known)| *known == number)?;
+        Some(*sig)
     }
 
     /// Returns whether the signal asks a program to end.
@@ -93,8 +94,10 @@ impl Sig {
 /// Returns a signal's name, such as `SIGTERM`, or its number.
 #[must_use]
 pub fn name(number: i32) -> String {
-    signal_hook::low_level::signal_name(number)
-        .map_or_else(|| format!("signal {number}"), str::to_owned)
+    match signal_hook::low_level::signal_name(number) {
+        Some(name) => name.to_owned(),
+        None => format!("signal {number}"),
+    }
 }
 
 /// Returns whether a stop by this signal means that the process needs the terminal's
@@ -132,24 +135,30 @@ impl Relay {
     /// Returns an error if handlers are already installed or the system refuses one.
     pub fn install() -> io::Result<Self> {
         install_once()?;
+
         // If a terminal has `tostop` set, SIGTTOU stops a background process that
         // writes to it. SIGTTIN stops its whole group if another member reads. A
         // stopped dblock renews nothing.
         set_ignored(libc::SIGTTOU, true)?;
         set_ignored(libc::SIGTTIN, true)?;
-        let wanted = (Sig::NUMBERS.into_iter().map(|(_, number)| number))
+
+        let wanted = Sig::NUMBERS
+            .into_iter()
+            .map(|(_, number)| number)
             .filter(|&number| number == libc::SIGCHLD || !is_ignored(number));
         let (read, write) = UnixStream::pair()?;
         let delivery = SignalDelivery::with_pipe(read, write, SignalOnly, wanted)?;
-        let delivery = ManuallyDrop::new(delivery);
-        Ok(Self { delivery })
+        Ok(Self {
+            delivery: ManuallyDrop::new(delivery),
+        })
     }
 
     /// Installs the handlers after `first`, and holds signals back until then. A thread that
     /// `first` starts never receives one.
     pub(crate) fn install_after<T>(first: impl FnOnce() -> T) -> io::Result<(T, Self)> {
         let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-        let (value, relay) = (first(), Self::install());
+        let value = first();
+        let relay = Self::install();
         mask.thread_set_mask()?;
         Ok((value, relay?))
     }
@@ -269,9 +278,12 @@ pub fn send_to_group(number: i32) {
 /// Sends a signal as kill(2) does. A target that has exited is not an error. EPERM means that it
 /// has changed its user.
 pub(crate) fn send(target: Pid, number: i32) -> io::Result<()> {
-    match Signal::try_from(number).map(|signal| kill(target, signal)) {
-        Ok(Err(error)) if error != nix::Error::ESRCH => Err(error.into()),
-        _ => Ok(()),
+    let Ok(signal) = Signal::try_from(number) else {
+        return Ok(());
+    };
+    match kill(target, signal) {
+        Ok(()) | Err(nix::Error::ESRCH) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -310,6 +322,7 @@ impl Interrupt {
         if is_ignored(libc::SIGINT) {
             return Ok(Self { receiver: None });
         }
+
         let (sender, receiver) = std::sync::mpsc::channel();
         #[expect(clippy::disallowed_methods, reason = "this is the place for it")]
         ctrlc::try_set_handler(move || sender.send(()).unwrap_or_default())

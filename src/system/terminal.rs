@@ -70,14 +70,16 @@ impl Terminal {
 /// terminal: a pager after it, or a menu before it.
 #[must_use]
 pub fn in_pipeline() -> bool {
-    let is_pipe = |stream: BorrowedFd<'_>| {
-        fstat(stream).is_ok_and(|facts| {
-            let kind = SFlag::from_bits_truncate(facts.st_mode) & SFlag::S_IFMT;
-            // Some shells use sockets as pipes.
-            kind == SFlag::S_IFIFO || kind == SFlag::S_IFSOCK
-        })
-    };
     is_pipe(io::stdin().as_fd()) || is_pipe(io::stdout().as_fd())
+}
+
+fn is_pipe(stream: BorrowedFd<'_>) -> bool {
+    let Ok(stat) = fstat(stream) else {
+        return false;
+    };
+    let kind = SFlag::from_bits_truncate(stat.st_mode) & SFlag::S_IFMT;
+    // Some shells use sockets as pipes.
+    kind == SFlag::S_IFIFO || kind == SFlag::S_IFSOCK
 }
 
 /// Returns whether standard input is a file or a pipe with text in it, as after a `%` in a crontab.
@@ -85,17 +87,19 @@ pub(crate) fn has_input() -> bool {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| false);
     let input = io::stdin();
-    let Ok(facts) = fstat(&input) else {
+    let Ok(stat) = fstat(&input) else {
         return false;
     };
-    match SFlag::from_bits_truncate(facts.st_mode) & SFlag::S_IFMT {
-        SFlag::S_IFREG => facts.st_size > 0,
+
+    match SFlag::from_bits_truncate(stat.st_mode) & SFlag::S_IFMT {
+        SFlag::S_IFREG => stat.st_size > 0,
         SFlag::S_IFIFO => {
             // An empty pipe that was closed reports only POLLHUP (poll(2)).
             let mut polled = [PollFd::new(input.as_fd(), PollFlags::POLLIN)];
             poll(&mut polled, PollTimeout::ZERO).ok();
-            let events = polled[0].revents();
-            events.is_some_and(|events| events.contains(PollFlags::POLLIN))
+            polled[0]
+                .revents()
+                .is_some_and(|events| events.contains(PollFlags::POLLIN))
         }
         _ => false,
     }
@@ -109,7 +113,9 @@ pub(crate) fn has_input() -> bool {
 /// if the parents have ended.
 #[must_use]
 pub fn is_orphaned() -> bool {
-    let (group, session) = (getpgrp(), getsid(None));
+    let group = getpgrp();
+    let session = getsid(None);
+
     let mut parent = getppid();
     loop {
         // A parent in another pid namespace has the pid 0, which would mean this

@@ -59,6 +59,7 @@ impl Turnstile {
         if self.own_place.is_some() {
             return true;
         }
+
         let mut inside = Vec::new();
         for place in 0..PLACES {
             match self.take(place) {
@@ -69,6 +70,7 @@ impl Turnstile {
                 Err(Errno::EADDRINUSE) => {}
                 Err(_) => break,
             }
+
             if self.has_active_occupant(place, now) {
                 inside.push(place);
             }
@@ -85,6 +87,7 @@ impl Turnstile {
                 return false;
             }
         }
+
         self.stop_waiting();
         true
     }
@@ -119,8 +122,10 @@ impl Turnstile {
         if self.occupants[place].is_none() {
             self.occupants[place] = self.meet_occupant(place, now);
         }
-        let occupant = self.occupants[place].as_ref();
-        occupant.is_some_and(|occupant| now - occupant.seen_at < STUCK)
+
+        self.occupants[place]
+            .as_ref()
+            .is_some_and(|occupant| now - occupant.seen_at < STUCK)
     }
 
     /// Connects to the occupant of a place. Ignores another user's process, because anybody can
@@ -129,10 +134,16 @@ impl Turnstile {
     fn meet_occupant(&self, place: usize, now: Tick) -> Option<Occupant> {
         let connection = new_socket().ok()?;
         connect(connection.as_raw_fd(), &self.address(place).ok()?).ok()?;
+
         let peer = getsockopt(&connection, sockopt::PeerCredentials).ok()?;
-        let is_stopped = || Entry::of(Pid::from_raw(peer.pid())).is_some_and(|it| it.is_stopped());
-        let counts = peer.uid() == geteuid().as_raw() && !is_stopped();
-        counts.then_some(Occupant {
+        if peer.uid() != geteuid().as_raw() {
+            return None;
+        }
+        if Entry::of(Pid::from_raw(peer.pid())).is_some_and(|process| process.is_stopped()) {
+            return None;
+        }
+
+        Some(Occupant {
             connection,
             seen_at: now,
         })

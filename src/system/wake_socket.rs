@@ -28,8 +28,19 @@ impl WakeSocket {
     pub(crate) fn wake(names: &[String], most: usize) -> io::Result<usize> {
         let socket = UnixDatagram::unbound()?;
         socket.set_nonblocking(true)?;
-        let wake = |name: &String| socket.send_to_addr(&[0], &address(name).ok()?).ok();
-        Ok(names.iter().filter_map(wake).take(most).count())
+
+        let mut woken = 0;
+        for name in names {
+            if woken == most {
+                break;
+            }
+            if let Ok(address) = address(name)
+                && socket.send_to_addr(&[0], &address).is_ok()
+            {
+                woken += 1;
+            }
+        }
+        Ok(woken)
     }
 }
 

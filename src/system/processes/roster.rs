@@ -45,8 +45,11 @@ impl Roster {
     /// pid namespaces it only stops them, so that the caller's listing still finds the tree whole.
     pub(crate) fn stop_or_kill(&self) {
         self.signal_all(libc::SIGSTOP);
-        let leader = self.read().first().map(|leader| leader.pid);
-        let tops = Vec::from_iter(leader.into_iter().chain([getpid()]));
+
+        let tops = match self.read().first() {
+            Some(leader) => vec![leader.pid, getpid()],
+            None => vec![getpid()],
+        };
         if !glimpse_other_namespace(&tops) {
             self.signal_all(libc::SIGKILL);
         }
@@ -65,7 +68,8 @@ impl Roster {
     /// Signals the known processes, apart from those of a group that has had the signal already.
     pub(crate) fn signal_outside_of(&self, group: Option<Pid>, number: i32) {
         for record in self.read() {
-            if group.is_none() || getpgid(Some(record.pid)).ok() != group {
+            let is_in_group = group.is_some_and(|group| getpgid(Some(record.pid)) == Ok(group));
+            if !is_in_group {
                 signal_if(record.pid, number, || record.is_current()).ok();
             }
         }
@@ -86,6 +90,7 @@ impl Roster {
         let Some(file) = &self.0 else {
             return Vec::new();
         };
+
         let length = file.metadata().map_or(0, |metadata| metadata.len());
         let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
         file.read_exact_at(&mut bytes, 0).ok();

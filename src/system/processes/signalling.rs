@@ -42,10 +42,12 @@ pub(crate) fn kill_round(kept: &[Pid], goes_deep: bool) {
     let children = listing.children(getpid());
     // List the tree before any parent dies, or a process in another pid namespace would drop out of
     // the tree.
-    let mut tree = Vec::new();
-    if goes_deep || listing.is_complete() {
-        tree = listing.below(getpid(), &[]);
-    }
+    let tree = if goes_deep || listing.is_complete() {
+        listing.below(getpid(), &[])
+    } else {
+        Vec::new()
+    };
+
     kill_and_reap(children, kept);
     signal_all(&tree, libc::SIGKILL);
 }
@@ -102,6 +104,7 @@ pub fn await_end(pid: Pid, limit: Duration) -> bool {
     if let Ok(pinned) = pin(pid) {
         return clock::await_readable(&[pinned.as_fd()], limit) == Ok(true);
     }
+
     // It is gone, or the kernel is older than 5.3.
     let until = clock::now() + limit;
     while is_alive(pid) && clock::now() < until {
@@ -123,7 +126,8 @@ pub(in crate::system) fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
 
 #[expect(unsafe_code, reason = "nix has no pidfds")]
 pub(in crate::system) fn send_pinned(pinned: &OwnedFd, number: i32) -> io::Result<()> {
-    let (pidfd, info) = (pinned.as_raw_fd(), std::ptr::null::<libc::siginfo_t>());
+    let pidfd = pinned.as_raw_fd();
+    let info = std::ptr::null::<libc::siginfo_t>();
     // SAFETY: the descriptor is open, and a null pointer for the information
     // makes the kernel fill it in.
     let result = unsafe { libc::syscall(libc::SYS_pidfd_send_signal, pidfd, number, info, 0) };

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::ffi::CStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use nix::errno::Errno;
@@ -69,6 +69,7 @@ impl Entry {
         // Numbered as in the manual page.
         let field = |number: usize| fields.get(number - 3);
         let (pid, name) = before.split_once(" (")?;
+
         Some(Self {
             pid: parse_pid(pid)?,
             name: std::array::from_fn(|at| name.as_bytes().get(at).copied().unwrap_or(0)),
@@ -159,8 +160,14 @@ impl Listing {
         if parent == getpid() && has_no_children() {
             return Vec::new();
         }
-        self.listed_children(parent, Threads::Unknown)
-            .unwrap_or_else(|| self.scanned_children(parent).map(|it| it.pid).collect())
+
+        match self.listed_children(parent, Threads::Unknown) {
+            Some(children) => children,
+            None => self
+                .scanned_children(parent)
+                .map(|child| child.pid)
+                .collect(),
+        }
     }
 
     /// Returns the living processes below `top`, parents before their children, without those in
@@ -169,6 +176,7 @@ impl Listing {
         if top == getpid() && has_no_children() {
             return Vec::new();
         }
+
         let mut seen: HashSet<Pid> = left_out.iter().copied().collect();
         let mut found = Vec::new();
         let mut parents = vec![(top, Threads::Unknown)];
@@ -180,6 +188,7 @@ impl Listing {
                 }
             }
         }
+
         found.retain(|entry| !entry.is_dead());
         found
     }
@@ -188,9 +197,11 @@ impl Listing {
         let Some(children) = self.listed_children(parent, threads) else {
             return self.scanned_children(parent).collect();
         };
-        let entry = |child| Entry::of(child).or_else(|| Entry::hidden(child, parent));
-        let entries = children.into_iter().filter_map(entry);
-        entries.filter(|entry| entry.parent == parent).collect()
+        children
+            .into_iter()
+            .filter_map(|child| Entry::of(child).or_else(|| Entry::hidden(child, parent)))
+            .filter(|entry| entry.parent == parent)
+            .collect()
     }
 
     /// Reads the `children` files of a process. `None` if the kernel has none.
@@ -198,6 +209,7 @@ impl Listing {
         if self.is_complete() {
             return None;
         }
+
         let tasks = format!("/proc/{parent}/task");
         let mut children = children_of_thread(&Path::new(&tasks).join(parent.to_string()))?;
         if threads == Threads::Unknown {
@@ -259,8 +271,12 @@ pub fn children(parent: Pid) -> Vec<Pid> {
 /// Returns whether this process is a descendant of another one.
 #[must_use]
 pub fn is_below(ancestor: Pid) -> bool {
+    ancestry().any(|entry| entry.parent == ancestor)
+}
+
+/// Returns this process, its parent, and so on.
+fn ancestry() -> impl Iterator<Item = Entry> {
     std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent))
-        .any(|entry| entry.parent == ancestor)
 }
 
 /// Returns whether cron started this process for an `@reboot` line, which it runs as soon as it
@@ -270,17 +286,18 @@ pub(crate) fn is_reboot_job() -> bool {
     crate::system::simulated::answer!(|_| false);
     /// Five seconds, in the clock ticks of `/proc`.
     const AT_ONCE: u64 = 500;
-    let is_cron = |entry: &Entry| {
-        let name = fs::read_to_string(format!("/proc/{}/comm", entry.pid));
-        name.is_ok_and(|name| matches!(name.trim_end(), "cron" | "crond"))
-    };
-    let ancestry = std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent));
-    let ancestry = Vec::from_iter(ancestry);
+
+    let ancestry: Vec<Entry> = ancestry().collect();
     // Cron forks for each job, so the daemon is the topmost process of that name.
     let Some([child, daemon]) = ancestry.windows(2).rfind(|pair| is_cron(&pair[1])) else {
         return false;
     };
     child.started.saturating_sub(daemon.started) <= AT_ONCE
+}
+
+fn is_cron(entry: &Entry) -> bool {
+    fs::read_to_string(format!("/proc/{}/comm", entry.pid))
+        .is_ok_and(|name| matches!(name.trim_end(), "cron" | "crond"))
 }
 
 /// Returns all processes of the system.
@@ -306,24 +323,33 @@ pub(crate) fn remains(group: Pid) -> Vec<Entry> {
     if killpg(group, None) == Err(Errno::ESRCH) || getpgid(Some(group)).is_ok() {
         return Vec::new();
     }
-    let members = all().filter(|entry| entry.group == group);
-    members.filter(|entry| !entry.is_dead()).collect()
+
+    all()
+        .filter(|entry| entry.group == group && !entry.is_dead())
+        .collect()
 }
 
 /// Returns the entries that may be in another pid namespace.
 pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
-    let namespace = |pid: Pid| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
-    let own = namespace(getpid());
-    let others = entries.iter().filter(|entry| namespace(entry.pid) != own);
-    others.copied().collect()
+    let own = namespace(getpid(), "pid");
+    entries
+        .iter()
+        .filter(|entry| namespace(entry.pid, "pid") != own)
+        .copied()
+        .collect()
+}
+
+/// Returns the id of one of a process's namespaces, such as `pid:[4026531836]`.
+fn namespace(pid: Pid, kind: &str) -> Option<PathBuf> {
+    fs::read_link(format!("/proc/{pid}/ns/{kind}")).ok()
 }
 
 /// Returns whether any of `tops` or their nearest descendants is in another pid namespace, or
 /// starts its children in one. The check reads no directory, so it is fast but may miss a process.
 pub(crate) fn glimpse_other_namespace(tops: &[Pid]) -> bool {
     const LOOKS_MAX: usize = 100;
-    let namespace = |pid: Pid, kind: &str| fs::read_link(format!("/proc/{pid}/ns/{kind}")).ok();
     let own = namespace(getpid(), "pid");
+
     let mut waiting = VecDeque::from_iter(tops.iter().copied());
     for _ in 0..LOOKS_MAX {
         let Some(pid) = waiting.pop_front() else {
@@ -336,6 +362,7 @@ pub(crate) fn glimpse_other_namespace(tops: &[Pid]) -> bool {
         {
             return true;
         }
+
         let first_thread = format!("/proc/{pid}/task/{pid}");
         waiting.extend(children_of_thread(Path::new(&first_thread)).unwrap_or_default());
     }
@@ -347,12 +374,17 @@ pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
     let listing = Listing::default();
     let mut found = BTreeMap::new();
     for entry in known {
-        if !found.contains_key(&entry.pid) {
-            let family = listing.below(entry.pid, &[]);
-            // Checked afterwards, to prove that the pid was not reused during the scan.
-            if let Some(head) = entry.again() {
-                found.extend(family.into_iter().chain([head]).map(|one| (one.pid, one)));
+        if found.contains_key(&entry.pid) {
+            continue;
+        }
+
+        let below = listing.below(entry.pid, &[]);
+        // Checked afterwards, to prove that the pid was not reused during the scan.
+        if let Some(head) = entry.again() {
+            for descendant in below {
+                found.insert(descendant.pid, descendant);
             }
+            found.insert(head.pid, head);
         }
     }
     found.into_values().collect()

@@ -37,7 +37,10 @@ impl fmt::Display for Ended {
 /// descendant is alive, because orphans are reparented to it immediately.
 #[must_use]
 pub fn has_living_child(group: Option<Pid>) -> bool {
-    let which = group.map_or(ALL_CHILDREN, |group| (libc::P_PGID, group));
+    let which = match group {
+        Some(group) => (libc::P_PGID, group),
+        None => ALL_CHILDREN,
+    };
     !matches!(wait_id(which, IS_ALIVE), Err(Errno::ECHILD))
 }
 
@@ -61,12 +64,14 @@ pub(super) fn has_no_children() -> bool {
 /// Checks that the kernel accepts each kind of waitid(2) call that this module makes. No child is
 /// affected.
 pub(in crate::system) fn check_questions() -> Result<(), Errno> {
-    let (own, own_group) = ((libc::P_PID, getpid()), (libc::P_PGID, getpid()));
+    let own = (libc::P_PID, getpid());
+    let own_group = (libc::P_PGID, getpid());
     let questions = [
         (ALL_CHILDREN, EXISTS),
         (own_group, IS_ALIVE),
         (own, libc::WEXITED),
     ];
+
     for (which, options) in questions {
         match wait_id(which, options) {
             Ok(_) | Err(Errno::ECHILD) => {}
@@ -117,6 +122,7 @@ pub fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
         Ok((0, ..)) | Err(Errno::ECHILD) => return Ok(None),
         answer => answer?,
     };
+
     Ok(Some(match code {
         libc::CLD_STOPPED | libc::CLD_TRAPPED => Fate::Stopped(status),
         libc::CLD_CONTINUED => Fate::Continued,
