@@ -25,24 +25,40 @@ fn readers(path: &Path) -> Option<String> {
     let (obstacle, metadata) = path
         .ancestors()
         .find_map(|path| Some((path, fs::metadata(path).ok()?)))?;
-    let (act, bit) = if obstacle == path {
+    let (action, others_bit) = if obstacle == path {
         ("read it".to_owned(), 0o4)
     } else {
         (format!("enter {}", obstacle.display()), 0o1)
     };
+    let group_bit = others_bit << 3;
+
     // The file mode is not the cause: something else denies access, such as a security module.
-    if metadata.mode() & bit != 0 || metadata.uid() == geteuid().as_raw() {
+    if metadata.mode() & others_bit != 0 || metadata.uid() == geteuid().as_raw() {
         return None;
     }
-    let user = User::from_uid(metadata.uid().into()).ok().flatten();
-    let user = user.map_or_else(|| format!("'#{}'", metadata.uid()), |user| user.name);
-    let mut who = user.clone();
-    if metadata.mode() & (bit << 3) != 0 {
-        let group = Group::from_gid(metadata.gid().into()).ok().flatten();
-        who += " and the group ";
-        who += &group.map_or_else(|| metadata.gid().to_string(), |group| group.name);
-    }
+
+    let user = user_name(metadata.uid());
+    let who = if metadata.mode() & group_bit != 0 {
+        format!("{user} and the group {}", group_name(metadata.gid()))
+    } else {
+        user.clone()
+    };
     Some(format!(
-        "only {who} may {act}; {RUN_AS_READER}, as in: sudo -u {user} dblock status"
+        "only {who} may {action}; {RUN_AS_READER}, as in: sudo -u {user} dblock status"
     ))
+}
+
+/// Returns a user as `sudo -u` takes it: the name, or `'#1000'` if there is none.
+fn user_name(uid: u32) -> String {
+    match User::from_uid(uid.into()) {
+        Ok(Some(user)) => user.name,
+        _ => format!("'#{uid}'"),
+    }
+}
+
+fn group_name(gid: u32) -> String {
+    match Group::from_gid(gid.into()) {
+        Ok(Some(group)) => group.name,
+        _ => gid.to_string(),
+    }
 }

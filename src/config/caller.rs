@@ -25,13 +25,18 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         note: note.clone(),
     }
     .fitted());
+
     let uid = nix::unistd::geteuid();
-    let user = nix::unistd::User::from_uid(uid).ok().flatten();
+    let user = match nix::unistd::User::from_uid(uid) {
+        Ok(Some(user)) => user.name,
+        _ => uid.to_string(),
+    };
     let host = nix::unistd::gethostname().unwrap_or_default();
+
     Claimant {
         host: host.to_string_lossy().into_owned(),
         pid: std::process::id(),
-        user: user.map_or_else(|| uid.to_string(), |user| user.name),
+        user,
         command: quote(command),
         note: note.or_else(|| build_url(|name| variable(name)?.into_string().ok())),
     }
@@ -40,20 +45,25 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
 
 /// Returns the page of the CI build that these variables describe.
 fn build_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
-    let github = || {
-        let server = get("GITHUB_SERVER_URL")?;
-        let repository = get("GITHUB_REPOSITORY")?;
-        let run = get("GITHUB_RUN_ID")?;
-        Some(format!("{server}/{repository}/actions/runs/{run}"))
-    };
-    // Other programs use the name BUILD_URL too.
-    let jenkins = || get("JENKINS_URL").and_then(|_| get("BUILD_URL"));
-    let url = github()
+    let url = github_url(&get)
         .or_else(|| get("CI_JOB_URL"))
         .or_else(|| get("BUILDKITE_BUILD_URL"))
         .or_else(|| get("CIRCLE_BUILD_URL"))
-        .or_else(jenkins)?;
+        .or_else(|| jenkins_url(&get))?;
     without_credentials(&url)
+}
+
+fn github_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
+    let server = get("GITHUB_SERVER_URL")?;
+    let repository = get("GITHUB_REPOSITORY")?;
+    let run = get("GITHUB_RUN_ID")?;
+    Some(format!("{server}/{repository}/actions/runs/{run}"))
+}
+
+fn jenkins_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
+    // Other programs use the name BUILD_URL too, so it counts only beside JENKINS_URL.
+    get("JENKINS_URL")?;
+    get("BUILD_URL")
 }
 
 /// Returns a web address without its login, query and fragment, any of which may hold a secret.
@@ -66,6 +76,7 @@ fn without_credentials(url: &str) -> Option<String> {
         path,
         ..
     } = UrlParts::of(before_fragment);
+
     // An `@` further on may end a password that contains a `/`, `?` or `#`.
     let may_leak =
         longest_login(rest.as_bytes()).is_some_and(|longest| longest.len() >= authority.len());
@@ -86,6 +97,7 @@ pub(crate) fn command_for_job_id(command: &[OsString]) -> String {
 pub(crate) fn machine() -> String {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.machine.clone());
+
     let files = ["/proc/sys/kernel/random/boot_id", "/etc/machine-id"];
     let ids = files.map(|file| std::fs::read_to_string(file).unwrap_or_default());
     ids.concat()
@@ -96,17 +108,15 @@ pub(crate) fn machine() -> String {
 pub(crate) fn directory() -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|_| Some("/srv".to_owned()));
-    let of_shell = variable("PWD").and_then(|name| name.into_string().ok());
-    let of_kernel = || {
-        std::env::current_dir()
-            .ok()?
-            .into_os_string()
-            .into_string()
-            .ok()
-    };
-    of_shell
-        .filter(|name| names_working_directory(name))
-        .or_else(of_kernel)
+
+    if let Some(pwd) = variable("PWD")
+        && let Ok(name) = pwd.into_string()
+        && names_working_directory(&name)
+    {
+        return Some(name);
+    }
+    let resolved = std::env::current_dir().ok()?;
+    resolved.into_os_string().into_string().ok()
 }
 
 /// Returns whether `cd` with this name leads here, also in another process. `PWD` may say anything:
@@ -119,6 +129,7 @@ fn names_working_directory(name: &str) -> bool {
     if !path.is_absolute() || has_dots || is_of_one_process {
         return false;
     }
+
     match (path.metadata(), Path::new(".").metadata()) {
         (Ok(named), Ok(own)) => (named.dev(), named.ino()) == (own.dev(), own.ino()),
         _ => false,
@@ -128,25 +139,35 @@ fn names_working_directory(name: &str) -> bool {
 /// Returns whether [`claimant`] records a command unchanged: not truncated, not masked, and with
 /// its newlines.
 pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
-    let words = command.iter().map(|word| word.to_str().map(shell::quote));
-    let words = words.collect::<Option<Vec<_>>>();
-    words.is_some_and(|words| words.join(" ") == fit(&quote(command)))
+    let mut words = Vec::new();
+    for word in command {
+        let Some(text) = word.to_str() else {
+            return false;
+        };
+        words.push(shell::quote(text));
+    }
+    words.join(" ") == fit(&quote(command))
 }
 
 /// Returns a command line that a shell splits into these words, without their passwords.
 fn quote(words: &[OsString]) -> String {
     let masked = mask(&as_text(words));
-    Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
+    let quoted: Vec<_> = masked.iter().map(|word| shell::quote(word)).collect();
+    quoted.join(" ")
 }
 
 fn as_text(words: &[OsString]) -> Vec<String> {
-    Vec::from_iter(words.iter().map(|word| word.to_string_lossy().into_owned()))
+    words
+        .iter()
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect()
 }
 
 /// Returns the key and owner of the job that this process runs in.
 pub(crate) fn surrounding_lease() -> Result<(Key, Owner), ConfigError> {
     let key = job_variable("DBLOCK_KEY", |text| Key::new(text))?;
-    Ok((key, job_variable("DBLOCK_OWNER", str::parse)?))
+    let owner = job_variable("DBLOCK_OWNER", str::parse)?;
+    Ok((key, owner))
 }
 
 fn job_variable<T, E: Display>(
@@ -156,8 +177,8 @@ fn job_variable<T, E: Display>(
     let missing = "not inside a job of 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not set): \
                    pass --key and --owner";
     let value = variable(name).ok_or_else(|| ConfigError::Usage(missing.to_owned()))?;
-    let parsed = parse(value.to_str().ok_or_else(|| not_utf8(name))?);
-    parsed.map_err(|why| ConfigError::Config(format!("{name} is invalid: {why}")))
+    let text = value.to_str().ok_or_else(|| not_utf8(name))?;
+    parse(text).map_err(|why| ConfigError::Config(format!("{name} is invalid: {why}")))
 }
 
 /// Returns the leases that the enclosing jobs hold or have held, the outermost first.
@@ -174,6 +195,7 @@ pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
             .and_then(nesting::decode)
             .ok_or_else(|| ConfigError::Config("DBLOCK_HELD is invalid".to_owned()))?,
     };
+
     // A caller may have passed on `DBLOCK_KEY` and `DBLOCK_OWNER` without `DBLOCK_HELD`.
     if let Ok((key, owner)) = surrounding_lease()
         && !outers.iter().any(|outer| outer.owner == owner)

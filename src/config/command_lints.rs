@@ -26,6 +26,7 @@ pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) 
     let Some(store) = invocation.store() else {
         return Vec::new();
     };
+
     let mut advice = variables(store);
     advice.extend(key_or_pattern(invocation));
     advice.extend(unknown_zone(invocation));
@@ -74,15 +75,21 @@ fn missing_every(invocation: &Invocation) -> Option<String> {
 }
 
 fn unknown_zone(invocation: &Invocation) -> Option<String> {
-    let name = cron_tz().filter(|name| named_zone(name).is_none())?;
+    let name = cron_tz()?;
     let is_scheduled = matches!(invocation, Invocation::Run(args) if args.every.is_some());
-    is_scheduled.then(|| format!("the variable CRON_TZ is ignored: unknown time zone {name}"))
+    if named_zone(&name).is_some() || !is_scheduled {
+        return None;
+    }
+    Some(format!(
+        "the variable CRON_TZ is ignored: unknown time zone {name}"
+    ))
 }
 
 fn variables(store: &StoreArgs) -> Vec<String> {
     let names_store = store.local || store.url.is_some();
-    let variables = Environment::of_process().variables.into_iter();
-    variables
+    Environment::of_process()
+        .variables
+        .into_iter()
         .filter_map(|(name, value)| {
             let lacks_value = value.is_empty() && !names_store;
             variable(name.to_str()?, lacks_value)
@@ -95,6 +102,7 @@ fn variables(store: &StoreArgs) -> Vec<String> {
 fn variable(name: &str, lacks_value: bool) -> Option<String> {
     let uppercase = name.to_ascii_uppercase();
     let suffix = uppercase.strip_prefix("DBLOCK_")?;
+
     let advice = match meant_variable(suffix) {
         Some(meant) if name != format!("DBLOCK_{meant}") => format!("did you mean DBLOCK_{meant}?"),
         Some("URL" | "CONFIG") if lacks_value => {
@@ -108,15 +116,16 @@ fn variable(name: &str, lacks_value: bool) -> Option<String> {
 
 /// Returns the variable that has this name or a similar one. Both are without the prefix.
 fn meant_variable(suffix: &str) -> Option<&'static str> {
-    let is_similar =
-        |known: &&str| strsim::damerau_levenshtein(known, suffix) <= 1 + known.len() / 8;
     match suffix {
         "DSN" | "DB_URL" | "DATABASE_URL" => Some("URL"),
         "PREFERRED" | "PREFERRED_HOST" | "PREFER_HOST" => Some("PREFER"),
         "PASS" | "PWD" => Some("PASSWORD"),
         "PASSWORD_CMD" => Some("PASSWORD_COMMAND"),
         "CONF" | "CONFIG_FILE" | "CONFIG_PATH" => Some("CONFIG"),
-        _ => SETTING_VARIABLES.into_iter().find(is_similar),
+        _ => SETTING_VARIABLES.into_iter().find(|known| {
+            let typos_max = 1 + known.len() / 8;
+            strsim::damerau_levenshtein(known, suffix) <= typos_max
+        }),
     }
 }
 
@@ -129,8 +138,10 @@ fn proper_place(setting: &str) -> Option<String> {
     if setting == "key" {
         return None;
     }
-    let mut options = RUN.get_arguments();
-    let is_option = options.any(|option| option.get_long() == Some(setting));
+
+    let is_option = RUN
+        .get_arguments()
+        .any(|option| option.get_long() == Some(setting));
     is_option.then(|| format!("use --{setting}"))
 }
 

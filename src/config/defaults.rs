@@ -55,34 +55,49 @@ pub(crate) fn with_defaults(
         Some(("acquire", given)) => (&*ACQUIRE, given),
         _ => return Ok(None),
     };
+
     let mut defaults = defaults(file, command, key)?;
     if command.get_name() == "acquire" {
         // In `acquire`, `--on-lost` replaces a signal, which a hook written for `run` must not do.
         defaults.retain(|default| default.entry.name != "on-lost");
     }
+
     // A default `at-most-once` for all keys must not cause an error for jobs without `--every`.
-    let has_default = |name| defaults.iter().any(|default| default.entry.name == name);
-    if has_default("at-most-once") && !has_default("every") && !given.contains_id("every") {
+    if sets(&defaults, "at-most-once") && !sets(&defaults, "every") && !given.contains_id("every") {
         defaults.retain(|default| default.entry.name != "at-most-once");
     }
+
     for option in command.get_arguments() {
         if given.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine) {
-            let overrides = |other| other == option || conflict(command, other, option);
-            defaults.retain(|default| !overrides(default.option));
+            defaults.retain(|default| {
+                default.option != option && !conflict(command, default.option, option)
+            });
         }
     }
-    let arguments = defaults.into_iter().filter_map(|default| default.argument);
+
+    let arguments: Vec<OsString> = defaults
+        .into_iter()
+        .filter_map(|default| default.argument)
+        .map(OsString::from)
+        .collect();
+    if arguments.is_empty() {
+        return Ok(None);
+    }
+
     let mut all = args.to_vec();
     // The names of the program and the command come first.
-    all.splice(2..2, arguments.map(OsString::from));
-    Ok((all.len() > args.len()).then_some(all))
+    all.splice(2..2, arguments);
+    Ok(Some(all))
 }
 
 /// Returns whether the file has a default for an option of `run` under this key.
 pub(crate) fn has_default(file: &ConfigFile, key: &Key, name: &str) -> Result<bool, ConfigError> {
-    Ok(defaults(file, &RUN, Some(key))?
-        .iter()
-        .any(|default| default.entry.name == name))
+    let defaults = defaults(file, &RUN, Some(key))?;
+    Ok(sets(&defaults, name))
+}
+
+fn sets(defaults: &[OptionDefault<'_>], name: &str) -> bool {
+    defaults.iter().any(|default| default.entry.name == name)
 }
 
 /// Returns the options that can have a default, by name. The others name the lock, the store
@@ -102,16 +117,22 @@ pub(super) fn defaults<'a>(
     command: &'a Command,
     key: Option<&Key>,
 ) -> Result<Vec<OptionDefault<'a>>, ConfigError> {
-    let matches = |pattern| key.is_some_and(|key| WildMatch::new(pattern).matches(key.as_str()));
     let mut defaults: Vec<OptionDefault<'_>> = Vec::new();
     for section in &file.sections {
-        let applies = section.pattern.as_deref().is_none_or(matches);
+        let applies = match &section.pattern {
+            Some(pattern) => key.is_some_and(|key| WildMatch::new(pattern).matches(key.as_str())),
+            None => true,
+        };
+
         for entry in &section.entries {
             let argument = argument(entry).map_err(|why| invalid(&entry.origin, why))?;
             let option = options(command).find(|(name, _)| *name == entry.name);
             if applies && let Some((_, option)) = option {
-                let excludes = |other| argument.is_some() && conflict(command, other, option);
-                defaults.retain(|other| other.option != option && !excludes(other.option));
+                defaults.retain(|earlier| earlier.option != option);
+                // A flag that is off displaces no other option.
+                if argument.is_some() {
+                    defaults.retain(|earlier| !conflict(command, earlier.option, option));
+                }
                 defaults.push(OptionDefault {
                     entry,
                     option,
@@ -140,19 +161,25 @@ fn argument(entry: &FileEntry) -> Result<Option<String>, String> {
         let known: Vec<_> = options(&RUN).map(|(known, _)| known).collect();
         return Err(unknown(name, &known));
     };
+
     let values = option.get_num_args().unwrap_or_default();
-    match entry.kind {
-        ValueType::Flag if values.min_values() > 0 => Err(format!("{name} needs a value")),
-        ValueType::Flag => Ok(entry.is_true().then(|| format!("--{name}"))),
-        _ if !values.takes_values() => Err(format!("{name} must be true or false")),
-        _ => match why_invalid(option, text) {
-            Some(why) => match advice_on_months(text).filter(|_| takes_duration(option)) {
-                Some(advice) => Err(format!("{name}: {why} ({advice})")),
-                None => Err(format!("{name}: {why}")),
-            },
-            None => Ok(Some(format!("--{name}={text}"))),
-        },
+    if entry.kind == ValueType::Flag {
+        if values.min_values() > 0 {
+            return Err(format!("{name} needs a value"));
+        }
+        return Ok(entry.is_true().then(|| format!("--{name}")));
     }
+    if !values.takes_values() {
+        return Err(format!("{name} must be true or false"));
+    }
+
+    if let Some(why) = why_invalid(option, text) {
+        return match advice_on_months(text) {
+            Some(advice) if takes_duration(option) => Err(format!("{name}: {why} ({advice})")),
+            _ => Err(format!("{name}: {why}")),
+        };
+    }
+    Ok(Some(format!("--{name}={text}")))
 }
 
 /// Checks the value of an option, but not whether it fits the other options.
@@ -162,6 +189,7 @@ fn why_invalid(option: &Arg, text: &str) -> Option<String> {
         .value_delimiter(option.get_value_delimiter());
     let command = Command::new("dblock").arg(alone);
     let error = command.try_get_matches_from(["dblock", "--", text]).err()?;
+
     Some(match (error.get(ContextKind::ValidValue), error.source()) {
         (Some(ContextValue::Strings(known)), _) if !known.is_empty() => {
             format!("must be one of {}", known.join(", "))

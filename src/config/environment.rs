@@ -36,12 +36,15 @@ impl Environment {
 
     pub(super) fn get(&self, name: &str) -> Option<&OsStr> {
         let (_, value) = self.variables.iter().find(|(known, _)| known == name)?;
-        (!value.is_empty()).then_some(value)
+        if value.is_empty() { None } else { Some(value) }
     }
 
     pub(super) fn text(&self, name: &str) -> Result<Option<&str>, ConfigError> {
-        let text = |value| OsStr::to_str(value).ok_or_else(|| not_utf8(name));
-        self.get(name).map(text).transpose()
+        let Some(value) = self.get(name) else {
+            return Ok(None);
+        };
+        let text = value.to_str().ok_or_else(|| not_utf8(name))?;
+        Ok(Some(text))
     }
 
     /// Returns the path of a file, without the spaces and quotes that a `.env` file leaves.
@@ -62,8 +65,11 @@ impl Environment {
 
     /// Returns the home directory, also for a service, which has no `HOME`.
     pub(super) fn home(&self) -> Option<PathBuf> {
-        let of_user = || Some(User::from_uid(geteuid()).ok()??.dir);
-        self.within("HOME", "").or_else(of_user)
+        if let Some(home) = self.within("HOME", "") {
+            return Some(home);
+        }
+        let user = User::from_uid(geteuid()).ok()??;
+        Some(user.dir)
     }
 
     /// Returns the lock file of `--local`.
@@ -71,6 +77,7 @@ impl Environment {
         if self.is_root {
             return Ok("/var/lib/dblock/locks.db".into());
         }
+
         let why =
             "--local needs HOME or XDG_STATE_HOME; name a file with --url sqlite:PATH instead";
         self.within("XDG_STATE_HOME", "dblock/locks.db")
@@ -84,6 +91,7 @@ impl Environment {
         if !has_login {
             return Ok(layer);
         }
+
         if let Some(text) = self.text("DBLOCK_PASSWORD")? {
             layer.fields.set(Field::Password, text, "DBLOCK_PASSWORD");
         } else if let Some(path) = self.file("DBLOCK_PASSWORD_FILE") {
@@ -110,10 +118,18 @@ pub(crate) fn cron_zones() -> Vec<TimeZone> {
         std::slice::from_ref(&host.zone)
     ]
     .concat());
-    let mut zones = Vec::from_iter(cron_tz().and_then(|name| named_zone(&name)));
+
+    let mut zones = Vec::new();
+    if let Some(name) = cron_tz()
+        && let Some(zone) = named_zone(&name)
+    {
+        zones.push(zone);
+    }
     zones.push(clock::zone());
-    if variable("TZ").is_some() {
-        zones.extend(zone_of_host());
+    if variable("TZ").is_some()
+        && let Some(zone) = zone_of_host()
+    {
+        zones.push(zone);
     }
     zones
 }
@@ -153,11 +169,15 @@ pub(crate) fn mail_to() -> Option<OsString> {
 /// Returns the directories in which this user may keep small files, the best first.
 pub(crate) fn state_directories() -> Vec<PathBuf> {
     let environment = Environment::of_process();
-    let in_home = || Some(environment.home()?.join(".local/state/dblock"));
-    let own = environment
-        .within("XDG_STATE_HOME", "dblock")
-        .or_else(in_home);
-    own.into_iter().chain([std::env::temp_dir()]).collect()
+
+    let mut directories = Vec::new();
+    if let Some(directory) = environment.within("XDG_STATE_HOME", "dblock") {
+        directories.push(directory);
+    } else if let Some(home) = environment.home() {
+        directories.push(home.join(".local/state/dblock"));
+    }
+    directories.push(std::env::temp_dir());
+    directories
 }
 
 /// Returns the `PATH` that the job will have.

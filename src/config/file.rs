@@ -127,8 +127,12 @@ impl FileEntry {
             Some((_, ValueType::Text)) => format!("{name} must be a string in quotes"),
             Some((_, ValueType::Flag)) => format!("{name} must be true or false"),
             None => {
-                let known = NAMES.iter().map(|(known, _)| *known).chain(["run", "key"]);
-                unknown(name, &known.collect::<Vec<_>>())
+                let known: Vec<_> = NAMES
+                    .iter()
+                    .map(|(known, _)| *known)
+                    .chain(["run", "key"])
+                    .collect();
+                unknown(name, &known)
             }
         };
         Err(invalid(&self.origin, why))
@@ -138,41 +142,57 @@ impl FileEntry {
 impl ConfigFile {
     /// Returns the durations before the first section.
     pub(super) fn durations(&self) -> impl Iterator<Item = &FileEntry> {
-        let settings = NAMES.iter().filter(|(_, kind)| *kind == ValueType::Number);
-        settings.filter_map(|(name, _)| self.get(name))
+        NAMES
+            .iter()
+            .filter(|(_, kind)| *kind == ValueType::Number)
+            .filter_map(|(name, _)| self.get(name))
     }
 
     /// Reads the file that the user named, or else the first default file that exists. An
     /// unreadable one is an error, because the next one may have other contents.
     pub(super) fn find(args: &StoreArgs, environment: &Environment) -> Result<Self, ConfigError> {
-        let load = |path: &Path, text: io::Result<String>, origin| {
-            let text = text.map_err(|error| {
-                let what = format!("cannot read the configuration file {}", path.display());
-                invalid(&what, why_unreadable(path, &error))
-            })?;
-            let origin = Some(origin);
-            Self::parse(path, &text).map(|file| Self { origin, ..file })
-        };
-        let option = args.config.as_deref().zip(Some("--config"));
-        let variable = || environment.file("DBLOCK_CONFIG").zip(Some("DBLOCK_CONFIG"));
-        if let Some((path, origin)) = option.or_else(variable) {
-            let path = expand_home(path);
-            return load(&path, read_string(&path), origin);
+        if let Some(path) = &args.config {
+            return Self::load_named(path, "--config");
         }
+        if let Some(path) = environment.file("DBLOCK_CONFIG") {
+            return Self::load_named(path, "DBLOCK_CONFIG");
+        }
+
         let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
-        let own = environment.within("XDG_CONFIG_HOME", "dblock/config.toml");
-        let own = own.or_else(|| environment.within("HOME", ".config/dblock/config.toml"));
-        for path in own.into_iter().chain([SYSTEM_FILE.into()]) {
+        let user_file = environment
+            .within("XDG_CONFIG_HOME", "dblock/config.toml")
+            .or_else(|| environment.within("HOME", ".config/dblock/config.toml"));
+        for path in user_file.into_iter().chain([SYSTEM_FILE.into()]) {
             let text = read_string(&path);
             match text.as_ref().map_err(io::Error::kind) {
                 Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                 // An inaccessible directory may hide a file. That matters only if the file
                 // would choose the store.
                 Err(ErrorKind::PermissionDenied) if has_store && !path.exists() => {}
-                _ => return load(&path, text, "usual place"),
+                _ => return Self::load(&path, text, "usual place"),
             }
         }
         Ok(Self::default())
+    }
+
+    fn load_named(path: &Path, origin: &'static str) -> Result<Self, ConfigError> {
+        let path = expand_home(path);
+        Self::load(&path, read_string(&path), origin)
+    }
+
+    fn load(
+        path: &Path,
+        text: io::Result<String>,
+        origin: &'static str,
+    ) -> Result<Self, ConfigError> {
+        let text = text.map_err(|error| {
+            let what = format!("cannot read the configuration file {}", path.display());
+            invalid(&what, why_unreadable(path, &error))
+        })?;
+
+        let mut file = Self::parse(path, &text)?;
+        file.origin = Some(origin);
+        Ok(file)
     }
 
     pub(super) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
@@ -183,31 +203,29 @@ impl ConfigFile {
             line_ends,
         };
         let table = DeTable::parse(text).map_err(|error| source.syntax_error(&error))?;
+
         let mut file = Self {
             path: path.to_owned(),
             ..Self::default()
         };
         for (name, value) in table.get_ref() {
-            let wrong = |why| Err(invalid(&source.origin(name.span().start), why));
+            let offset = name.span().start;
             match (&**name.get_ref(), value.get_ref()) {
                 ("run", DeValue::Table(table)) => {
-                    let entries = source.entries(table)?;
+                    let section = Section {
+                        pattern: None,
+                        entries: source.entries(table)?,
+                    };
                     // First, so that settings for some keys override those for all keys.
-                    file.sections.insert(
-                        0,
-                        Section {
-                            pattern: None,
-                            entries,
-                        },
-                    );
+                    file.sections.insert(0, section);
                 }
-                ("run", _) => return wrong("run must be a section: [run]"),
+                ("run", _) => return Err(source.error(offset, "run must be a section: [run]")),
                 ("key", DeValue::Array(sections)) => {
                     for section in sections {
                         file.sections.push(source.key_section(section)?);
                     }
                 }
-                ("key", _) => return wrong(NOT_SECTIONS),
+                ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
                 _ => file.entries.push(source.entry((name, value))?.checked()?),
             }
         }
@@ -222,10 +240,13 @@ impl ConfigFile {
     /// Returns the layer of all values but the URL.
     pub(super) fn layer(&self, has_login: bool) -> Result<Layer, ConfigError> {
         let mut layer = Layer {
-            files: Vec::from_iter(self.origin.map(|by| Sourced::new(self.path.clone(), by))),
             password_file: Some(self.path.clone()),
             ..Layer::default()
         };
+        if let Some(origin) = self.origin {
+            layer.files.push(Sourced::new(self.path.clone(), origin));
+        }
+
         if has_login {
             self.add_fields(&mut layer);
             self.add_password_source(&mut layer)?;
@@ -251,8 +272,11 @@ impl ConfigFile {
 
     /// Applies `password-file` or `password-command`. A plain `password` is a field.
     fn add_password_source(&self, layer: &mut Layer) -> Result<(), ConfigError> {
-        let names = ["password", "password-file", "password-command"];
-        let given = Vec::from_iter(names.into_iter().filter_map(|name| self.get(name)));
+        let given: Vec<_> = ["password", "password-file", "password-command"]
+            .into_iter()
+            .filter_map(|name| self.get(name))
+            .collect();
+
         match given[..] {
             [first, second, ..] => Err(ConfigError::Config(format!(
                 "{} has both '{}' and '{}'; keep one",
@@ -291,6 +315,10 @@ impl TomlSource<'_> {
         format!("{}, line {line}", self.path.display())
     }
 
+    fn error(&self, offset: usize, why: &str) -> ConfigError {
+        invalid(&self.origin(offset), why)
+    }
+
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
         let offset = error.span().map_or(0, |span| span.start);
         let line = self.text.lines().nth(self.lines_before(offset));
@@ -300,7 +328,7 @@ impl TomlSource<'_> {
             (_, Some(message)) if !message.contains("invalid ") => message,
             _ => "invalid TOML: strings need quotes",
         };
-        invalid(&self.origin(offset), why)
+        self.error(offset, why)
     }
 
     fn entry(&self, (name, value): NameAndValue<'_>) -> Result<FileEntry, ConfigError> {
@@ -316,6 +344,7 @@ impl TomlSource<'_> {
                 return Err(invalid(&origin, why));
             }
         };
+
         Ok(FileEntry {
             name,
             text,
@@ -331,15 +360,19 @@ impl TomlSource<'_> {
     }
 
     fn key_section(&self, section: &Spanned<DeValue<'_>>) -> Result<Section, ConfigError> {
-        let wrong = |why| Err(invalid(&self.origin(section.span().start), why));
+        let offset = section.span().start;
         let DeValue::Table(table) = section.get_ref() else {
-            return wrong(NOT_SECTIONS);
+            return Err(self.error(offset, NOT_SECTIONS));
         };
+
         let mut entries = self.entries(table)?;
         let pattern = match entries.extract_if(.., |entry| entry.name == "match").next() {
             Some(entry) if entry.kind == ValueType::Text => Some(entry.text),
             Some(entry) => return Err(invalid(&entry.origin, "match must be a string in quotes")),
-            None => return wrong("a [[key]] section needs 'match', such as match = \"backup-*\""),
+            None => {
+                let why = "a [[key]] section needs 'match', such as match = \"backup-*\"";
+                return Err(self.error(offset, why));
+            }
         };
         Ok(Section { pattern, entries })
     }

@@ -40,15 +40,19 @@ pub(crate) fn in_force(
         Some(settings) => of_store(settings, file),
         None => vec![row("url", "(no store is configured)", "")],
     };
+
     let defaults = defaults(file, &RUN, key)?;
     for (name, option) in options(&RUN) {
-        if let Some(hosts) = preferred_hosts().filter(|_| name == "prefer") {
+        if let Some(hosts) = preferred_hosts()
+            && name == "prefer"
+        {
             rows.push(row(name, hosts, "DBLOCK_PREFER"));
         } else if let Some(default) = defaults.iter().find(|default| default.entry.name == name) {
-            let mut value = default.entry.text.clone();
-            if takes_command(option) {
-                value = without_passwords(&value);
-            }
+            let value = if takes_command(option) {
+                without_passwords(&default.entry.text)
+            } else {
+                default.entry.text.clone()
+            };
             rows.push(row(name, value, &default.entry.origin));
         } else if let [value] = option.get_default_values() {
             rows.push(row(name, value.display(), DEFAULT));
@@ -61,15 +65,20 @@ fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
     let Settings {
         address, merged, ..
     } = settings;
+
     let mut rows = Vec::new();
     for path in &merged.files {
         rows.push(row("file", path.value.display(), &path.origin));
     }
     rows.push(row("store", address.scheme(), ""));
     rows.extend(AnyField::all().filter_map(|field| of_field(settings, field)));
-    let limit = merged.connect_timeout.as_ref();
-    let from = limit.map_or(DEFAULT, |limit| &limit.origin);
+
+    let from = match &merged.connect_timeout {
+        Some(limit) => &limit.origin,
+        None => DEFAULT,
+    };
     rows.push(row("connect-timeout", days(settings.connect_timeout), from));
+
     let keep = match settings.history_keep.for_gc() {
         FOREVER => "forever".to_owned(),
         keep => days(keep),

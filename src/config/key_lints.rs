@@ -7,30 +7,37 @@ pub(super) fn pattern(text: &str) -> Option<String> {
 
 /// Checks for characters that do not show.
 pub(super) fn invisible(text: &str) -> Option<String> {
-    // Emoji and some scripts need joiners.
-    let is_joiner = |c| matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0f}');
+    // Emoji and some scripts need joiners, so they are suspect only among ASCII.
     let is_plain = text.chars().all(|c| c.is_ascii() || is_joiner(c));
     let character = text.chars().find(|&c| match u32::from(c) {
         0..0x20 | 0xa0 | 0xad | 0x2000..=0x200b | 0x200e | 0x200f => true,
         0x2028..=0x202f | 0x205f..=0x206f | 0xfeff => true,
         _ => is_plain && is_joiner(c),
     })?;
+
     let oddity = format!("the invisible character U+{:04X}", u32::from(character));
     Some(differs(text, &oddity))
 }
 
+fn is_joiner(character: char) -> bool {
+    matches!(character, '\u{200c}' | '\u{200d}' | '\u{fe0f}')
+}
+
 /// Checks for visible characters that are easy to mistake for others.
 pub(super) fn lookalike(text: &str) -> Option<String> {
-    let odd_character = text.chars().map(u32::from).find_map(|code| {
+    for code in text.chars().map(u32::from) {
         let kind = match code {
             0x300..=0x36f | 0x3099 | 0x309a => "combining accent",
             0x2010..=0x2013 | 0x2212 if !text.contains(' ') => "typographic dash",
-            _ => return None,
+            _ => continue,
         };
-        Some(format!("the {kind} U+{code:04X}"))
-    });
-    let oddity = odd_character.or_else(|| is_quoted(text).then(|| "its quotes".to_owned()))?;
-    Some(differs(text, &oddity))
+        return Some(differs(text, &format!("the {kind} U+{code:04X}")));
+    }
+
+    if is_quoted(text) {
+        return Some(differs(text, "its quotes"));
+    }
+    None
 }
 
 fn differs(key: &str, oddity: &str) -> String {

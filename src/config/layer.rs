@@ -30,9 +30,13 @@ impl Layer {
     /// Fills the unset values from a source with lower precedence.
     pub(super) fn or(mut self, weaker: Self) -> Self {
         if self.fields.get(Field::Password).is_none() {
-            self.password_file = weaker.fields.get(Field::Password).and(weaker.password_file);
+            self.password_file = match weaker.fields.get(Field::Password) {
+                Some(_) => weaker.password_file,
+                None => None,
+            };
             self.password_command = weaker.password_command;
         }
+
         self.fields.fill(&weaker.fields);
         self.connect_timeout = self.connect_timeout.or(weaker.connect_timeout);
         self.files.extend(weaker.files);
@@ -60,8 +64,9 @@ impl Layer {
     /// Takes the time limit from libpq's `connect_timeout`. The value 0, which libpq reads as no
     /// limit, selects dblock's default.
     pub(super) fn read_timeout(&mut self) -> Result<(), ConfigError> {
-        let given = self.fields.with_origin(Extra::ConnectTimeout);
-        if let Some((text, origin)) = given.filter(|(text, _)| *text != "0") {
+        if let Some((text, origin)) = self.fields.with_origin(Extra::ConnectTimeout)
+            && text != "0"
+        {
             let why = "connect_timeout must be a number of seconds";
             let limit = durations::positive_duration(text).map_err(|_| invalid(origin, why))?;
             self.connect_timeout = Some(Sourced::new(limit, origin));

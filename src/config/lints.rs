@@ -15,14 +15,22 @@ use crate::url::{self, UrlParts};
 
 /// Returns advice about the whole configuration file, whichever keys it concerns.
 pub(crate) fn file_lints(file: &ConfigFile) -> Vec<String> {
-    let sections = || file.sections.iter();
-    let patterns = sections().filter_map(|section| pattern(section.pattern.as_deref()?));
-    let entries = sections().flat_map(|section| &section.entries);
-    let durations = entries.filter(|entry| {
-        let mut options = RUN.get_arguments();
-        options.any(|option| option.get_long() == Some(&entry.name) && takes_duration(option))
-    });
-    patterns.chain(durations.filter_map(entry)).collect()
+    let about_patterns = file
+        .sections
+        .iter()
+        .filter_map(|section| pattern(section.pattern.as_deref()?));
+    let about_durations = file
+        .sections
+        .iter()
+        .flat_map(|section| &section.entries)
+        .filter(|entry| is_duration_option(&entry.name))
+        .filter_map(entry);
+    about_patterns.chain(about_durations).collect()
+}
+
+fn is_duration_option(name: &str) -> bool {
+    RUN.get_arguments()
+        .any(|option| option.get_long() == Some(name) && takes_duration(option))
 }
 
 /// Checks a duration in the configuration file.
@@ -52,20 +60,28 @@ pub(super) fn duration(name: &str, text: &str) -> Option<String> {
 
 /// Checks a password. MySQL's store does that itself when a login fails.
 pub(super) fn password(address: &Address) -> Option<String> {
+    if address.login() != Login::Password {
+        return None;
+    }
+
     let text = address.fields.get(Field::Password)?;
     let origin = address.fields.origin(Field::Password)?;
-    let oddity = Secret::new(text.to_owned()).oddity();
-    let oddity = oddity.or(text.is_empty().then_some("is empty"))?;
-    (address.login() == Login::Password).then(|| format!("the password ({origin}) {oddity}"))
+    let oddity = if text.is_empty() {
+        "is empty"
+    } else {
+        Secret::new(text.to_owned()).oddity()?
+    };
+    Some(format!("the password ({origin}) {oddity}"))
 }
 
 /// Checks the URL of a server. The advice quotes nothing, because any part may be a password.
 pub(super) fn url(url: &str) -> Option<&'static str> {
     let (_, rest) = url.trim().split_once("//")?;
     let parts = UrlParts::of(rest);
-    let parameters =
-        url::parameters(parts.query).map(|(name, value)| (url::normalise(name), value));
-    let parameters = Vec::from_iter(parameters);
+
+    let parameters: Vec<_> = url::parameters(parts.query)
+        .map(|(name, value)| (url::normalise(name), value))
+        .collect();
     let last_values: HashMap<&str, &str> = parameters
         .iter()
         .map(|(name, value)| (name.as_str(), *value))
@@ -74,6 +90,7 @@ pub(super) fn url(url: &str) -> Option<&'static str> {
         .iter()
         .any(|(name, value)| last_values[name.as_str()] != *value);
     let has_remote_host = !parts.hosts.is_empty() && !parts.hosts.split(',').all(is_local);
+
     if has_repeated_login(parts) {
         Some(
             "everything before the last '@' is one login: write the login once, as in //USER@a,b; a \
@@ -117,18 +134,14 @@ pub(super) fn lock_file(
     config: Option<&Path>,
 ) -> Result<Option<String>, String> {
     let path = Path::new(text);
-    // A configuration that is named by a relative path belongs to the working directory.
-    let is_here = |file: &Path| {
-        let folder = file.with_file_name(".").canonicalize();
-        file.is_relative() || folder.ok() == std::env::current_dir().ok()
-    };
     let is_suspect = text.starts_with(['$', '~', ':', ' ', '"', '\''])
         || text.starts_with("file:")
-        || config.is_some_and(|file| !is_here(file));
+        || config.is_some_and(|file| !belongs_to_working_directory(file));
     let why = format!(
         "the lock file '{text}' is taken literally, so each working directory has its own locks; \
          write an absolute path, or use --local"
     );
+
     if path.is_relative() {
         let is_new = !path.exists();
         if is_suspect && is_new {
@@ -138,8 +151,18 @@ pub(super) fn lock_file(
             return Ok(Some(why));
         }
     }
-    let has_odd_name = text.contains('?') || text.trim_end() != text;
-    let advice =
-        "a '?' or a trailing space is part of the lock file's name; remove it for all jobs at once";
-    Ok(has_odd_name.then(|| advice.to_owned()))
+
+    if text.contains('?') || text.trim_end() != text {
+        let advice = "a '?' or a trailing space is part of the lock file's name; remove it for \
+                      all jobs at once";
+        return Ok(Some(advice.to_owned()));
+    }
+    Ok(None)
+}
+
+/// Returns whether a configuration file is in the working directory, or is named by a relative
+/// path.
+fn belongs_to_working_directory(file: &Path) -> bool {
+    let folder = file.with_file_name(".").canonicalize();
+    file.is_relative() || folder.ok() == std::env::current_dir().ok()
 }

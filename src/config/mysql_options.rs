@@ -78,26 +78,34 @@ impl MysqlOptions {
             }
             return Ok(Self::default());
         }
+
         let suffix = match &args.defaults_group_suffix {
             Some(suffix) => suffix,
             None => environment.text("MYSQL_GROUP_SUFFIX")?.unwrap_or_default(),
         };
-        let found = files(args, environment).map_err(|why| ConfigError::Config(why.to_string()));
-        let (mut found, in_home) = found?;
+        let (mut found, in_home) =
+            files(args, environment).map_err(|why| ConfigError::Config(why.to_string()))?;
         let mut options = Self::of(&found.settings, suffix, environment)?;
+
         if !in_home.is_empty() {
-            let home: Vec<_> = found.settings.drain(in_home).collect();
-            let home = Self::of(&home, suffix, &Environment::default())?;
+            let home_settings: Vec<_> = found.settings.drain(in_home).collect();
+            let home = Self::of(&home_settings, suffix, &Environment::default())?;
             options.home_user = home.layer.fields.get(Field::User).map(str::to_owned);
-            let mut without = Self::of(&found.settings, suffix, environment)?;
-            options.login_without_home = Some(without.layer.take_login());
+
+            let mut without_home = Self::of(&found.settings, suffix, environment)?;
+            options.login_without_home = Some(without_home.layer.take_login());
         }
-        let sourced = |path| Sourced::new(path, "option file");
-        options.layer.files = found.files.into_iter().map(sourced).collect();
-        let left_out = found.left_out.into_iter();
-        let (advice, warnings): (Vec<_>, _) = left_out.partition(|why| why.contains(NOT_AGAIN));
-        options.layer.advice.extend(advice);
-        options.layer.warnings = warnings;
+
+        for path in found.files {
+            options.layer.files.push(Sourced::new(path, "option file"));
+        }
+        for message in found.left_out {
+            if message.contains(NOT_AGAIN) {
+                options.layer.advice.push(message);
+            } else {
+                options.layer.warnings.push(message);
+            }
+        }
         Ok(options)
     }
 
@@ -108,15 +116,15 @@ impl MysqlOptions {
     ) -> Result<Self, ConfigError> {
         let mut options = Self::default();
         for setting in settings {
-            let is = |group: &str| setting.group.eq_ignore_ascii_case(group.as_bytes());
-            let matches = |group: &&str| is(group) || is(&format!("{group}{suffix}"));
-            if let Some(group) = GROUPS.into_iter().find(matches) {
+            if let Some(group) = known_group(&setting.group, suffix) {
                 let origin = format!("{}, line {}", setting.file.display(), setting.line);
-                let applied = options.apply(setting, group == "dblock", &origin);
-                applied.map_err(|why| invalid(&origin, why))?;
+                options
+                    .apply(setting, group == "dblock", &origin)
+                    .map_err(|why| invalid(&origin, why))?;
             }
         }
         options.translate_flags();
+
         let fields = &mut options.layer.fields;
         for (name, field) in VARIABLES {
             if fields.get(field).is_none()
@@ -134,6 +142,7 @@ impl MysqlOptions {
         let Some(without_home) = self.login_without_home else {
             return own.or(self.layer);
         };
+
         let with_home = self.layer.take_login();
         let user = own
             .fields
@@ -143,6 +152,7 @@ impl MysqlOptions {
             Some(home_user) if Some(home_user) != user => (without_home, with_home),
             _ => (with_home, without_home),
         };
+
         let mut other = own.fields.clone();
         other.fill(&second.fields);
         let mut merged = own.or(first).or(self.layer);
@@ -154,17 +164,21 @@ impl MysqlOptions {
         let written = String::from_utf8_lossy(&setting.name).replace('_', "-");
         let loose = written.strip_prefix("loose-");
         let name = unabbreviated(loose.unwrap_or(&written));
-        let value = setting.value.as_deref().map(str::from_utf8).transpose();
-        let value = value.map_err(|_| "the value is not UTF-8")?;
+        let value = match &setting.value {
+            Some(bytes) => Some(str::from_utf8(bytes).map_err(|_| "the value is not UTF-8")?),
+            None => None,
+        };
+
         let layer = &mut self.layer;
-        let (flag, is_on) = as_flag(name, value);
-        let field = Field::named(name).filter(|field| OPTIONS.contains(&field.name()));
         if let Some(extra) = Extra::named(name, &Extra::TLS)
             && let Some(text) = value
         {
             layer.fields.insert(extra, text, origin);
             return Ok(());
         }
+
+        let (flag, is_on) = as_flag(name, value);
+        let field = Field::named(name).filter(|field| OPTIONS.contains(&field.name()));
         match (flag, field, value) {
             ("ssl-cipher" | "tls-ciphersuites", ..) if !is_own => layer.advice.push(format!(
                 "{origin}: {name} does not apply: dblock offers only ECDHE with AES-GCM or ChaCha20"
@@ -182,8 +196,8 @@ impl MysqlOptions {
             // 0 means no limit to MySQL's clients. Here it selects dblock's default.
             (.., Some("0")) if name == "connect-timeout" => layer.connect_timeout = None,
             _ if name == "connect-timeout" => {
-                let limit = durations::positive_duration(value.unwrap_or_default());
-                let limit = limit.map_err(|why| format!("{name}: {why}"))?;
+                let limit = durations::positive_duration(value.unwrap_or_default())
+                    .map_err(|why| format!("{name}: {why}"))?;
                 layer.connect_timeout = Some(Sourced::new(limit, origin));
             }
             // Not an error, because version 0.1 accepts `quorum` here by accident.
@@ -195,6 +209,7 @@ impl MysqlOptions {
             _ if is_own && loose.is_none() => return Err(unknown(name, OPTIONS)),
             _ => {}
         }
+
         if field == Some(Field::Password) {
             layer.password_file = value.map(|_| setting.file.clone());
         } else if field == Some(Field::Database) && is_own {
@@ -207,9 +222,12 @@ impl MysqlOptions {
     /// Translates MariaDB's flags to `ssl-mode`, unless that is set too.
     fn translate_flags(&mut self) {
         let fields = &mut self.layer.fields;
+        if fields.get(Field::SslMode).is_some() {
+            return;
+        }
+
         let has_ca = fields.has(Field::SslCa) || fields.filled(Extra::SslCapath).is_some();
         let (mode, origin) = match (&self.ssl, &self.verify) {
-            _ if fields.get(Field::SslMode).is_some() => return,
             (Some((false, origin)), _) => ("disabled", origin),
             (_, Some((true, origin))) if has_ca => ("verify-identity", origin),
             (_, Some((true, origin))) => ("verify-password", origin),
@@ -236,12 +254,16 @@ fn files(
     } else if !args.no_defaults {
         found.read_usual(Path::new("/etc/my.cnf"))?;
         found.read_usual(Path::new("/etc/mysql/my.cnf"))?;
-        let home = environment.get("MARIADB_HOME");
-        if let Some(home) = home.or(environment.get("MYSQL_HOME")) {
+
+        let home = environment
+            .get("MARIADB_HOME")
+            .or(environment.get("MYSQL_HOME"));
+        if let Some(home) = home {
             let before = found.settings.len();
             found.read_usual(&Path::new(home).join("my.cnf"))?;
             in_home = before..found.settings.len();
         }
+
         if let Some(extra) = &args.defaults_extra_file {
             found.read_named(extra)?;
         }
@@ -250,6 +272,15 @@ fn files(
         }
     }
     Ok((found, in_home))
+}
+
+/// Returns which of [`GROUPS`] a group's name stands for. With the suffix `_test`, both `[client]`
+/// and `[client_test]` stand for `client`.
+fn known_group(name: &[u8], suffix: &str) -> Option<&'static str> {
+    GROUPS.into_iter().find(|group| {
+        name.eq_ignore_ascii_case(group.as_bytes())
+            || name.eq_ignore_ascii_case(format!("{group}{suffix}").as_bytes())
+    })
 }
 
 /// Expands an abbreviation such as `pass`, as MySQL's clients do. Requires four letters, because a

@@ -78,7 +78,8 @@ impl Found {
     /// Reads a file that the user named, which must exist.
     pub fn read_named(&mut self, file: &Path) -> Result<(), OptionFileError> {
         let path = expand_home(file);
-        self.parse(&path, contents(&path).map_err(unreadable(file))?, 0)
+        let text = contents(&path).map_err(unreadable(file))?;
+        self.parse(&path, text, 0)
     }
 
     /// Reads a default file. Like MySQL's clients, ignores one that is missing or unreadable.
@@ -106,7 +107,8 @@ impl Found {
             return Ok(());
         };
         self.files.push(path.to_owned());
-        let mut group = Err("an option precedes the first [group]");
+
+        let mut group = None;
         for (line, text) in (1..).zip(text.split(|&byte| byte == b'\n')) {
             let wrong = |wrong| OptionFileError::Syntax {
                 file: path.to_owned(),
@@ -117,16 +119,19 @@ impl Found {
                 [] | [b'#' | b';', ..] => {}
                 [b'!', directive @ ..] => self.include(trim(directive), depth + 1, &wrong)?,
                 [b'[', rest @ ..] => match split_once(rest, |byte| byte == b']') {
-                    (name, Some(_)) => group = Ok(trim_end(name)),
+                    (name, Some(_)) => group = Some(trim_end(name)),
                     (_, None) => return Err(wrong("']' is missing after the name of the group")),
                 },
                 _ if self.settings.len() >= MAX_SETTINGS => {
                     return Err(wrong("the option files have more than 100000 options"));
                 }
                 option => {
+                    let Some(group) = group else {
+                        return Err(wrong("an option precedes the first [group]"));
+                    };
                     let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
                     self.settings.push(Setting {
-                        group: group.map_err(wrong)?.to_owned(),
+                        group: group.to_owned(),
                         name: trim(name).to_owned(),
                         value: value.map(unquoted),
                         file: path.to_owned(),
@@ -153,33 +158,51 @@ impl Found {
         }
         let path = path.ok_or_else(|| wrong("'!include' and '!includedir' need a path"))?;
         let path = Path::new(OsStr::from_bytes(trim(path)));
+
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
             return Err(wrong("too many includes; remove the circular one"));
-        } else if depth >= MAX_DEPTH {
-            let is_known = |file: &PathBuf| file.starts_with(expand_home(path));
-            let how = if self.files.iter().any(is_known) {
-                NOT_AGAIN
-            } else {
-                "is ignored"
-            };
-            let why = format!(
-                "{} {how}, because includes are nested ten deep",
-                path.display()
-            );
-            if expand_home(path).exists() && !self.left_out.contains(&why) {
-                self.left_out.push(why);
-            }
-            return Ok(());
-        } else if word == b"include" {
-            return self.read_optional(path, depth);
         }
-        fs::read_dir(expand_home(path))
-            .map_err(unreadable(path))?
+        if depth >= MAX_DEPTH {
+            self.note_too_deep(path);
+            return Ok(());
+        }
+
+        if word == b"include" {
+            self.read_optional(path, depth)
+        } else {
+            self.read_directory(path, depth)
+        }
+    }
+
+    /// Reads the `.cnf` files of a directory, in the order of their names.
+    fn read_directory(&mut self, directory: &Path, depth: usize) -> Parsed {
+        let files: BTreeSet<PathBuf> = fs::read_dir(expand_home(directory))
+            .map_err(unreadable(directory))?
             .filter_map(|entry| Some(entry.ok()?.path()))
             .filter(|file| file.extension().is_some_and(|end| end == "cnf"))
-            .collect::<BTreeSet<_>>()
+            .collect();
+
+        for file in &files {
+            self.read_optional(file, depth)?;
+        }
+        Ok(())
+    }
+
+    /// Adds a message about an include that is nested too deeply to be followed.
+    fn note_too_deep(&mut self, path: &Path) {
+        let was_read = self
+            .files
             .iter()
-            .try_for_each(|file| self.read_optional(file, depth))
+            .any(|file| file.starts_with(expand_home(path)));
+        let how = if was_read { NOT_AGAIN } else { "is ignored" };
+        let why = format!(
+            "{} {how}, because includes are nested ten deep",
+            path.display()
+        );
+
+        if expand_home(path).exists() && !self.left_out.contains(&why) {
+            self.left_out.push(why);
+        }
     }
 }
 
@@ -222,6 +245,7 @@ fn unquoted(value: &[u8]) -> Vec<u8> {
         [first @ (b'"' | b'\''), inside @ .., last] if first == last => inside,
         bare => bare,
     };
+
     let mut plain = Vec::new();
     loop {
         let (byte, length) = match rest {
@@ -250,12 +274,15 @@ fn is_space(byte: u8) -> bool {
 }
 
 fn trim(text: &[u8]) -> &[u8] {
-    trim_end(&text[text.iter().take_while(|&&byte| is_space(byte)).count()..])
+    let leading_spaces = text.iter().take_while(|&&byte| is_space(byte)).count();
+    trim_end(&text[leading_spaces..])
 }
 
 fn trim_end(text: &[u8]) -> &[u8] {
-    let end = text.iter().rposition(|&byte| !is_space(byte));
-    &text[..end.map_or(0, |last| last + 1)]
+    match text.iter().rposition(|&byte| !is_space(byte)) {
+        Some(last) => &text[..=last],
+        None => &[],
+    }
 }
 
 #[cfg(test)]

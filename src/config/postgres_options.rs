@@ -1,7 +1,7 @@
 //! The layer of PostgreSQL's own clients: their variables, password file and certificates.
 
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::access::why_unreadable;
@@ -41,6 +41,7 @@ pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, C
     reject_unsupported(&own.fields, environment)?;
     let variables = of_variables(&own.fields, environment)?;
     let mut layer = own.or(variables);
+
     drop_missing_files(&mut layer.fields);
     if let Some(home) = environment.home() {
         add_certificates(&mut layer.fields, &home.join(".postgresql"));
@@ -62,6 +63,7 @@ fn reject_unsupported(own: &Fields, environment: &Environment) -> Result<(), Con
             ));
         }
     }
+
     for name in ["PGGSSENCMODE", "PGSSLCERTMODE"] {
         if environment
             .get(name)
@@ -82,6 +84,7 @@ fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, Config
     if requires_tls && !own.has(Field::SslCa) {
         layer.fields.set(Field::SslMode, "require", "PGREQUIRESSL");
     }
+
     for (name, field) in VARIABLES {
         if applies(field, own, environment)
             && let Some(text) = environment.text(name)?
@@ -89,6 +92,7 @@ fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, Config
             layer.fields.insert(field, text, name);
         }
     }
+
     layer.read_timeout()?;
     Ok(layer)
 }
@@ -96,10 +100,11 @@ fn of_variables(own: &Fields, environment: &Environment) -> Result<Layer, Config
 /// Returns whether to use libpq's variable for a field. The variable may be meant for the job's own
 /// database.
 fn applies(field: AnyField, own: &Fields, environment: &Environment) -> bool {
-    let agrees = |field, name| {
-        let both = own.get(field).zip(environment.get(name));
-        both.is_none_or(|(own, variable)| own == variable)
+    let agrees = |field, name| match (own.get(field), environment.get(name)) {
+        (Some(own), Some(variable)) => own == variable,
+        _ => true,
     };
+
     match field {
         AnyField::Public(Field::Port) => own.get(Field::Host).is_none(),
         // `PGSSLMODE` could turn off the verification that a CA implies.
@@ -114,32 +119,29 @@ fn applies(field: AnyField, own: &Fields, environment: &Environment) -> bool {
 /// Returns the schema that a URL names for an application's own tables.
 pub(super) fn schema(url: &str) -> Option<String> {
     let (_, query) = url::split_query(url.trim())?;
-    let is_schema = |name| matches!(&*normalise(name), "schema" | "currentschema" | "searchpath");
-    let (_, value) = url::parameters(query).find(|&(name, _)| is_schema(name))?;
-    Some(value.to_owned())
+    for (name, value) in url::parameters(query) {
+        if matches!(&*normalise(name), "schema" | "currentschema" | "searchpath") {
+            return Some(value.to_owned());
+        }
+    }
+    None
 }
 
 /// Returns a warning if a variable decides where the locks are, for a URL that all jobs share.
 pub(super) fn redirection(fields: &Fields) -> Option<String> {
-    let is_place = |field| {
-        matches!(
-            field,
-            AnyField::Public(Field::Host | Field::Port | Field::Database)
-        )
-    };
-    let comes_from = |field, name| {
-        fields
-            .with_origin(field)
-            .is_some_and(|(_, origin)| origin == name)
-    };
-    let (name, field) = VARIABLES
-        .into_iter()
-        .find(|&(name, field)| is_place(field) && comes_from(field, name))?;
-    Some(format!(
-        "{name} decides where the locks are, so jobs without it do not share them; add the {} \
-         to the URL in the configuration file",
-        field.name()
-    ))
+    for (name, field) in VARIABLES {
+        if let AnyField::Public(Field::Host | Field::Port | Field::Database) = field
+            && let Some((_, origin)) = fields.with_origin(field)
+            && origin == name
+        {
+            return Some(format!(
+                "{name} decides where the locks are, so jobs without it do not share them; add \
+                 the {} to the URL in the configuration file",
+                field.name()
+            ));
+        }
+    }
+    None
 }
 
 /// Ignores variables that name a missing file, as libpq does wherever the file is optional.
@@ -149,6 +151,7 @@ fn drop_missing_files(fields: &mut Fields) {
     if names_missing_file(fields, Field::SslCa) && !needs_authority {
         fields.remove(Field::SslCa);
     }
+
     let identity = if fields.has(Field::SslCert) {
         Field::SslCert
     } else {
@@ -158,6 +161,7 @@ fn drop_missing_files(fields: &mut Fields) {
         fields.remove(Field::SslCert);
         fields.remove(Field::SslKey);
     }
+
     if names_missing_file(fields, Extra::SslCrl) {
         fields.remove(Extra::SslCrl);
     }
@@ -177,11 +181,13 @@ fn add_certificates(fields: &mut Fields, directory: &Path) {
     if fields.has(Field::SslMode) && authority.exists() {
         set_default(fields, Field::SslCa, &authority);
     }
+
     let certificate = directory.join("postgresql.crt");
     if !fields.has(Field::SslCert) && certificate.exists() {
         set_default(fields, Field::SslCert, &certificate);
         set_default(fields, Field::SslKey, &directory.join("postgresql.key"));
     }
+
     let list = directory.join("root.crl");
     let has_list = list.metadata().is_ok_and(|file| file.len() > 0);
     if has_list && fields.has(Field::SslCa) && !fields.has(Extra::SslCrlpath) {
@@ -198,18 +204,11 @@ fn set_default(fields: &mut Fields, field: impl Into<AnyField>, path: &Path) {
 }
 
 fn add_passwords(layer: &mut Layer, environment: &Environment) {
-    let named = layer.fields.text(Extra::Passfile);
-    let named = named.map(|path| expand_home(Path::new(path)));
-    let usual = || Some(environment.home()?.join(".pgpass")).filter(|path| path.exists());
-    let Some(path) = named.or_else(usual) else {
+    let Some(path) = password_file(&layer.fields, environment) else {
         return;
     };
-    let text = fs::metadata(&path).and_then(|file| match (file.is_file(), file.mode() & 0o077) {
-        (true, 0) => read_text(&path),
-        (true, _) => Err(io::Error::other("others have access to it; chmod 600 it")),
-        (false, _) => Err(io::Error::other("it is not a regular file")),
-    });
-    match text {
+
+    match read_private(&path) {
         Ok(text) => {
             layer.fields.passwords = Passwords(String::from_utf8_lossy(&text).into_owned());
             layer.files.push(Sourced::new(path, "password file"));
@@ -222,4 +221,25 @@ fn add_passwords(layer: &mut Layer, environment: &Environment) {
                 .push(format!("the password file {shown} is ignored: {why}"));
         }
     }
+}
+
+/// Returns the file that the settings name, or else `~/.pgpass` if it exists.
+fn password_file(fields: &Fields, environment: &Environment) -> Option<PathBuf> {
+    if let Some(named) = fields.text(Extra::Passfile) {
+        return Some(expand_home(Path::new(named)));
+    }
+    let usual = environment.home()?.join(".pgpass");
+    usual.exists().then_some(usual)
+}
+
+/// Reads a regular file to which only its owner has access.
+fn read_private(path: &Path) -> io::Result<Vec<u8>> {
+    let metadata = fs::metadata(path)?;
+    if !metadata.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    if metadata.mode() & 0o077 != 0 {
+        return Err(io::Error::other("others have access to it; chmod 600 it"));
+    }
+    read_text(path)
 }

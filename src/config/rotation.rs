@@ -16,23 +16,24 @@ pub(super) fn by_rereading(
     first: &Fields,
     merge: impl Fn() -> Result<Fields, ConfigError> + Send + Sync + RefUnwindSafe + 'static,
 ) -> LoginSource {
-    let place = |fields: &Fields| {
-        let parts = [Field::Host, Field::Port, Field::Socket];
-        parts.map(|field| fields.get(field).map(str::to_owned))
-    };
-    let first = place(first);
+    let first_server = server(first);
     let read = move |_| match merge() {
-        Ok(fields) if place(&fields) == first => Ok(fields),
+        Ok(fields) if server(&fields) == first_server => Ok(fields),
         Ok(_) => Err(StoreError::Denied(
             "the settings now name another server".into(),
         )),
         Err(error) => Err(StoreError::Denied(error.to_string())),
     };
+
     LoginSource {
         is_command: false,
         read: Arc::new(read),
         read_ahead: Arc::new(|| None),
     }
+}
+
+fn server(fields: &Fields) -> [Option<String>; 3] {
+    [Field::Host, Field::Port, Field::Socket].map(|field| fields.get(field).map(str::to_owned))
 }
 
 /// Returns the source that runs `password-command`. It may take most of the `connect` timeout,
@@ -42,39 +43,52 @@ pub(super) fn by_command(
     first: &Fields,
     connect: Duration,
 ) -> LoginSource {
-    let Sourced { value, origin } = command.clone();
+    let command = command.clone();
     let first = first.clone();
     let read = move |urgent: Option<Duration>| {
-        let limit = urgent.unwrap_or(connect * 4 / 5);
-        let says = |what: &str| StoreError::about_password_command(&origin, what);
-        let output = capture(&value, credential_variables(None), limit);
-        let output = output.map_err(|error| match error {
-            CaptureError::TimedOut => {
-                let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));
-                let option = if urgent.is_some() {
-                    "--ttl"
-                } else {
-                    "--connect-timeout"
-                };
-                StoreError::Unreachable(says(&format!("took over {limit}; raise {option}")))
-            }
-            CaptureError::Failed(why) => {
-                StoreError::Denied(says(&format!("failed: {why}; run it by hand to see why")))
-            }
-        })?;
-        let password = output.strip_suffix('\n').unwrap_or(&output);
-        let password = password.strip_suffix('\r').unwrap_or(password);
-        if password.is_empty() {
-            return Err(StoreError::Denied(says("printed no password")));
-        }
+        let password = match urgent {
+            Some(limit) => run_command(&command, limit, "--ttl")?,
+            None => run_command(&command, connect * 4 / 5, "--connect-timeout")?,
+        };
+
         let mut fields = first.clone();
-        fields.set(Field::Password, password, &origin);
+        fields.set(Field::Password, &password, &command.origin);
         fields.other_login = None;
         Ok(fields)
     };
+
     LoginSource {
         is_command: true,
         read: Arc::new(read),
         read_ahead: Arc::new(|| None),
     }
+}
+
+/// Returns the password that a command prints. `limit_option` is the option that the user has to
+/// raise if `limit` is too short.
+fn run_command(
+    command: &Sourced<String>,
+    limit: Duration,
+    limit_option: &str,
+) -> Result<String, StoreError> {
+    let message = |what: &str| StoreError::about_password_command(&command.origin, what);
+    let output = match capture(&command.value, credential_variables(None), limit) {
+        Ok(output) => output,
+        Err(CaptureError::TimedOut) => {
+            let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));
+            let what = format!("took over {limit}; raise {limit_option}");
+            return Err(StoreError::Unreachable(message(&what)));
+        }
+        Err(CaptureError::Failed(why)) => {
+            let what = format!("failed: {why}; run it by hand to see why");
+            return Err(StoreError::Denied(message(&what)));
+        }
+    };
+
+    let line = output.strip_suffix('\n').unwrap_or(&output);
+    let password = line.strip_suffix('\r').unwrap_or(line);
+    if password.is_empty() {
+        return Err(StoreError::Denied(message("printed no password")));
+    }
+    Ok(password.to_owned())
 }

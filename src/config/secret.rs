@@ -40,19 +40,25 @@ fn mask(line: &mut [u8]) {
 fn password(argument: &[u8]) -> Option<Range<usize>> {
     let text = str::from_utf8(argument).unwrap_or_default();
     if Address::has_keywords(text.trim_start_matches("--url=")) {
-        return Some(url::password_in_parameter(argument)?..argument.len());
+        let start = url::password_in_parameter(argument)?;
+        return Some(start..argument.len());
     }
+
     // Only the part before the password has to be UTF-8.
     let (front, _) = url::split_scheme(argument.utf8_chunks().next()?.valid())?;
     // Other arguments with `://`, such as a job's `echo mysql://...`, could be anything.
     if !is_url(front) {
         return None;
     }
+
     let offset = front.len() + AFTER_SCHEME.len();
-    let span = password_after(front, &argument[offset..]);
-    let span = span.map(|span| offset + span.start..offset + span.end);
-    let spans = span.into_iter().chain(secrets_in_word(text));
-    spans.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
+    let in_url = password_after(front, &argument[offset..])
+        .map(|span| offset + span.start..offset + span.end);
+    // If there are several secrets, one range covers them all.
+    in_url
+        .into_iter()
+        .chain(secrets_in_word(text))
+        .reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
 }
 
 /// Reads a password from a file, without the newline that editors and `echo` add.
@@ -65,6 +71,7 @@ pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigE
         );
         invalid(&what, why_unreadable(path, &error))
     })?;
+
     Ok(Secret::new(text.strip_suffix('\n').unwrap_or(&text).into()))
 }
 
@@ -93,10 +100,15 @@ fn is_world_readable(path: &Path) -> bool {
     let Ok(path) = fs::canonicalize(path) else {
         return false;
     };
-    let allows = |path: &Path, bit: u32| {
-        fs::metadata(path).is_ok_and(|facts| facts.permissions().mode() & bit != 0)
-    };
-    allows(&path, 0o004) && path.ancestors().skip(1).all(|folder| allows(folder, 0o001))
+    has_mode_bit(&path, 0o004)
+        && path
+            .ancestors()
+            .skip(1)
+            .all(|folder| has_mode_bit(folder, 0o001))
+}
+
+fn has_mode_bit(path: &Path, bit: u32) -> bool {
+    fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & bit != 0)
 }
 
 #[cfg(test)]

@@ -27,10 +27,14 @@ pub(super) fn not_utf8(name: impl Display) -> ConfigError {
 
 /// Returns the message for a name that is not among the `known` ones.
 pub(super) fn unknown(name: &str, known: &[&str]) -> String {
-    let likeness = |known: &str| strsim::normalized_damerau_levenshtein(known, name);
-    let similar = known.iter().filter(|known| likeness(known) > 0.4);
-    match similar.max_by(|a, b| likeness(a).total_cmp(&likeness(b))) {
-        Some(nearest) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
+    let nearest = known
+        .iter()
+        .map(|known| (known, strsim::normalized_damerau_levenshtein(known, name)))
+        .filter(|(_, likeness)| *likeness > 0.4)
+        .max_by(|(_, a), (_, b)| a.total_cmp(b));
+
+    match nearest {
+        Some((nearest, _)) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
         None => format!(
             "unknown name '{name}'; the names supported are {}",
             known.join(", ")

@@ -2,7 +2,7 @@
 //! LIVES" and "LOGIN".
 
 use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -73,36 +73,42 @@ impl Sources {
     /// Returns the sources of a process that has only these variables.
     pub(crate) fn with_variables(args: &StoreArgs, variables: Vec<(&str, OsString)>) -> Self {
         let mut sources = Self::new(args);
-        let variables = variables.into_iter();
         sources.environment.variables = variables
+            .into_iter()
             .map(|(name, value)| (name.into(), value))
             .collect();
         sources
     }
 
     pub(crate) fn file(&self) -> Result<&ConfigFile, ConfigError> {
-        let find = || ConfigFile::find(&self.args, &self.environment);
-        self.file.get_or_init(find).as_ref().map_err(Clone::clone)
+        self.file
+            .get_or_init(|| ConfigFile::find(&self.args, &self.environment))
+            .as_ref()
+            .map_err(Clone::clone)
     }
 
     /// Returns the password file that the configuration file names.
     pub(crate) fn password_file(&self) -> Option<PathBuf> {
-        Some(PathBuf::from(&self.file().ok()?.get("password-file")?.text))
+        let entry = self.file().ok()?.get("password-file")?;
+        Some(PathBuf::from(&entry.text))
     }
 
     /// Describes how the command line and the environment choose a store. It reads no file, and has
     /// no password.
     pub(crate) fn choice_of_store(&self) -> String {
         let args = &self.args;
-        let url = args.url.as_deref().or(self.environment.get("DBLOCK_URL"));
-        let url = without_passwords(&url.unwrap_or_default().to_string_lossy());
-        let config = args.config.as_deref().map(Path::as_os_str);
-        let config = config.or(self.environment.get("DBLOCK_CONFIG"));
-        format!(
-            "{} {url} {}",
-            args.local,
-            config.unwrap_or_default().display()
-        )
+        let url = args
+            .url
+            .as_deref()
+            .or(self.environment.get("DBLOCK_URL"))
+            .unwrap_or_default();
+        let config = match &args.config {
+            Some(path) => path.as_os_str(),
+            None => self.environment.get("DBLOCK_CONFIG").unwrap_or_default(),
+        };
+
+        let masked_url = without_passwords(&url.to_string_lossy());
+        format!("{} {masked_url} {}", args.local, config.display())
     }
 
     /// Merges all sources. Returns `None` if none of them names a store.
@@ -111,30 +117,32 @@ impl Sources {
             args, environment, ..
         } = self;
         let file = self.file()?;
-        let mut url = Layer::default();
-        let named = self.address(&mut url)?;
+
+        let mut url_layer = Layer::default();
+        let named = self.address(&mut url_layer)?;
         let named_address = named.as_ref().map(|named| &named.value);
         let mysql = MysqlOptions::read(args, environment, named_address)?;
-        let Some(Sourced { value, origin }) = named.or(mysql.address.clone()) else {
+        let Some(mut address) = named.or(mysql.address.clone()) else {
             return Ok(None);
         };
-        let mut address = value;
-        let has_login = address.login() != Login::None;
+
+        let has_login = address.value.login() != Login::None;
         let own = command_line(args, has_login)?
-            .or(url)
+            .or(url_layer)
             .or(environment.layer(has_login)?)
             .or(file.layer(has_login)?);
         let mut merged = mysql.complete(own);
-        if address.scheme() == "postgres" {
+        if address.value.scheme() == "postgres" {
             merged = postgres_options::complete(merged, environment)?;
-            if args.url.is_none() && environment.get("DBLOCK_URL").is_none() {
-                merged
-                    .warnings
-                    .extend(postgres_options::redirection(&merged.fields));
+            let is_url_from_file = args.url.is_none() && environment.get("DBLOCK_URL").is_none();
+            if is_url_from_file && let Some(warning) = postgres_options::redirection(&merged.fields)
+            {
+                merged.warnings.push(warning);
             }
         }
-        address.fields = merged.fields.clone();
-        Ok(Some((Sourced::new(address, origin), merged)))
+
+        address.value.fields = merged.fields.clone();
+        Ok(Some((address, merged)))
     }
 
     /// Returns the effective settings, or `None` if no source names a store.
@@ -144,29 +152,33 @@ impl Sources {
         };
         let mut address = value;
         let file = self.file()?;
-        let connect_timeout = merged.connect_timeout.as_ref();
-        let connect_timeout = connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value);
+
+        let connect_timeout = match &merged.connect_timeout {
+            Some(limit) => limit.value,
+            None => CONNECT_TIMEOUT,
+        };
         let password_command = merged.password_command.as_ref().map(|command| {
-            PasswordCommand::new(rotation::by_command(
-                command,
-                &merged.fields,
-                connect_timeout,
-            ))
+            let source = rotation::by_command(command, &merged.fields, connect_timeout);
+            PasswordCommand::new(source)
         });
         address.fields.login_source = match &password_command {
             Some(command) => Some(command.source()),
             None if address.login() != Login::None => self.rereading(&merged),
             None => None,
         };
-        let exposed = merged.password_file.as_deref().and_then(secret::warning);
-        let warnings = merged.warnings.iter().cloned().chain(exposed);
+
+        let mut warnings = merged.warnings.clone();
+        if let Some(path) = &merged.password_file {
+            warnings.extend(secret::warning(path));
+        }
         let mut advice = merged.advice.clone();
         if merged.password_command.is_none() {
             advice.extend(lints::password(&address));
         }
         advice.extend(file.durations().filter_map(lints::entry));
+
         Ok(Some(Settings {
-            warnings: warnings.collect(),
+            warnings,
             advice,
             connect_timeout,
             history: file.get("history").is_none_or(|entry| entry.is_true()),
@@ -188,15 +200,18 @@ impl Sources {
     /// Returns a login source that rereads all settings, or `None` if one of the files can be read
     /// only once, such as a pipe.
     fn rereading(&self, merged: &Layer) -> Option<LoginSource> {
-        let variable = self.environment.file("DBLOCK_PASSWORD_FILE");
-        let passwords = variable
-            .map(PathBuf::from)
-            .into_iter()
-            .chain(self.password_file());
-        let mut paths = passwords.chain(merged.files.iter().map(|file| file.value.clone()));
-        if paths.any(|path| is_stream(&expand_home(&path))) {
+        let mut paths = Vec::new();
+        if let Some(path) = self.environment.file("DBLOCK_PASSWORD_FILE") {
+            paths.push(path.to_owned());
+        }
+        if let Some(path) = self.password_file() {
+            paths.push(path);
+        }
+        paths.extend(merged.files.iter().map(|file| file.value.clone()));
+        if paths.iter().any(|path| is_stream(&expand_home(path))) {
             return None;
         }
+
         let args = self.args.clone();
         let environment = self.environment.clone();
         Some(rotation::by_rereading(&merged.fields, move || {
@@ -214,35 +229,36 @@ impl Sources {
     fn address(&self, layer: &mut Layer) -> Result<Option<Sourced<Address>>, ConfigError> {
         if self.args.local {
             let path = self.environment.local_file()?;
-            let address = Address::embedded(&path, "--local");
-            let address = address.ok_or_else(|| not_utf8(path.display()))?;
+            let address =
+                Address::embedded(&path, "--local").ok_or_else(|| not_utf8(path.display()))?;
             layer.fields = address.fields.clone();
             return Ok(Some(Sourced::new(address, "--local")));
         }
-        let variable = self.environment.get("DBLOCK_URL");
+
         let file = self.file()?;
-        let (url, origin, in_file) = match (self.args.url.as_deref(), variable, file.get("url")) {
-            (Some(url), ..) => (url, "--url".to_owned(), None),
-            (_, Some(url), _) => (url, "DBLOCK_URL".to_owned(), None),
-            (.., Some(entry)) => {
-                let origin = format!("{}: url", entry.origin);
-                (OsStr::new(&entry.text), origin, Some(&*file.path))
-            }
-            (None, None, None) => return Ok(None),
+        let (url, origin, in_file) = if let Some(url) = self.args.url.as_deref() {
+            (url, "--url".to_owned(), None)
+        } else if let Some(url) = self.environment.get("DBLOCK_URL") {
+            (url, "DBLOCK_URL".to_owned(), None)
+        } else if let Some(entry) = file.get("url") {
+            let origin = format!("{}: url", entry.origin);
+            (OsStr::new(&entry.text), origin, Some(file.path.as_path()))
+        } else {
+            return Ok(None);
         };
         let url = url
             .to_str()
             .ok_or_else(|| invalid(&origin, "it is not UTF-8"))?;
         let address = Address::read(url, &origin).map_err(|why| invalid(&origin, why))?;
+
         if let Some(path) = address.fields.get(Field::Path) {
-            let lint = lints::lock_file(path, origin == "DBLOCK_URL", in_file);
-            let lint = lint.map_err(|why| invalid(&origin, why))?;
-            layer.advice.extend(lint);
-        } else {
-            layer
-                .advice
-                .extend(lints::url(url).map(|why| format!("{origin}: {why}")));
+            let advice = lints::lock_file(path, origin == "DBLOCK_URL", in_file)
+                .map_err(|why| invalid(&origin, why))?;
+            layer.advice.extend(advice);
+        } else if let Some(why) = lints::url(url) {
+            layer.advice.push(format!("{origin}: {why}"));
         }
+
         if address.scheme() == "postgres" {
             layer.schema = postgres_options::schema(url);
         }
@@ -252,12 +268,14 @@ impl Sources {
                  the schema dblock; use another database, or other keys"
             ));
         }
+
         let password = address.fields.get(Field::Password).unwrap_or_default();
         if self.args.url.is_some() && !password.is_empty() {
             let warning = "other users can see a password on the command line; use \
                            DBLOCK_PASSWORD_FILE or the configuration file";
             layer.warnings.push(warning.to_owned());
         }
+
         layer.fields = address.fields.clone();
         layer.read_timeout()?;
         layer.password_file = in_file.map(Into::into);
@@ -271,6 +289,7 @@ fn command_line(args: &StoreArgs, has_login: bool) -> Result<Layer, ConfigError>
     if let Some(limit) = args.connect_timeout {
         layer.connect_timeout = Some(Sourced::new(limit, "--connect-timeout"));
     }
+
     let mode = args.ssl_mode.and_then(|mode| mode.to_possible_value());
     for (field, value) in [
         (Field::SslMode, &mode.map(|mode| mode.get_name().into())),
@@ -281,8 +300,9 @@ fn command_line(args: &StoreArgs, has_login: bool) -> Result<Layer, ConfigError>
     ] {
         if has_login && let Some(value) = value {
             let option = format!("--{}", field.name());
-            let not_utf8 = || ConfigError::Usage(format!("{option} is not UTF-8"));
-            let text = value.to_str().ok_or_else(not_utf8)?;
+            let Some(text) = value.to_str() else {
+                return Err(ConfigError::Usage(format!("{option} is not UTF-8")));
+            };
             layer.fields.set(field, text, &option);
         }
     }
