@@ -92,7 +92,7 @@ prop_compose! {
     fn origins()(
         runner in option::of(some_start()),
         machines in vec((origin(), time(), any::<bool>()), 0..3),
-        start in time(),
+        due in time(),
         other in option::of(job()),
         double_start in option::of((time(), origin(), origin(), any::<bool>())),
         out_of_tries in option::of(time()),
@@ -102,7 +102,7 @@ prop_compose! {
             origins.begin_run(run.identity.origin, &run.identity.job, run.stamp().line);
         }
         for (origin, at, differs) in machines {
-            origins.watch(start, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
+            origins.watch(due, origin, at, if differs { Difference::OtherId } else { Difference::Slight });
         }
         if let Some(job) = other {
             origins.set_skipped_job(job);
