@@ -1,6 +1,7 @@
 //! The arguments of `dblock run` as plain values. Nothing after this reads the command line.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use nix::unistd::getpgrp;
 
@@ -53,81 +54,20 @@ pub(super) struct RunSpec {
 
 impl RunSpec {
     pub(super) fn new(args: &RunOptions, settings: Option<&config::Settings>) -> Self {
-        let need_own_lease = [
-            args.timeout.map(|_| "--timeout"),
-            args.kill_after.map(|_| "--kill-after"),
-            args.report.as_ref().map(|_| "--report"),
-            args.on_lost.as_ref().map(|_| "--on-lost"),
-            args.on_failure.as_ref().map(|_| "--on-failure"),
-            args.on_success.as_ref().map(|_| "--on-success"),
-        ];
-        let once = args.once.then_some(Condition::Once);
-        let order = args.order.map(Condition::Order);
-        let mut claim = Claim::new(&args.lock, Kind::Run)
-            .with_condition(once.or(order))
-            .shared_if(args.shared);
-        let line = Timeline::fitting(args.lock.ttl, args.kill_after);
-        let kill_after = args.kill_after.unwrap_or(line.grace());
-        claim.time_limit = args.timeout.map(|timeout| TimeLimit {
-            length: timeout.saturating_add(kill_after),
-            is_own: !args.has_default_timeout,
-        });
+        let plan = plan(args);
         Self {
-            claim,
-            plan: RunPlan {
-                lease: LeasePlan {
-                    line,
-                    delays_after_loss: !args.lock.lock_delay.is_zero(),
-                },
-                timeout: args.timeout,
-                kill_after,
-                kill_mode: match args.kill_mode {
-                    KillModeArg::All => KillMode::All,
-                    KillModeArg::Mixed => KillMode::Mixed,
-                },
-                runs_once: args.once || args.every.is_some() || args.lock.once_per.is_some(),
-                accepted: Accepted::new(&args.success_exit),
-                leftovers: match args.leftovers {
-                    LeftoversArg::Wait => Leftovers::Wait,
-                    LeftoversArg::Kill => Leftovers::Kill,
-                    LeftoversArg::Leave => Leftovers::Leave,
-                },
-            },
-            epilogue: Epilogue {
-                key: args.lock.key.clone(),
-                report: args.report.clone(),
-                on_busy: args.on_busy.clone(),
-                on_lost: args.on_lost.clone(),
-                on_failure: args.on_failure.clone(),
-                on_success: args.on_success.clone(),
-                hidden: if args.pass_credentials {
-                    &[]
-                } else {
-                    config::credential_variables(settings)
-                },
-            },
+            claim: claim(args, plan.kill_after),
+            plan,
+            epilogue: epilogue(args, settings),
             command: args.command.clone(),
             reentrant: args.reentrant,
             keep_output: args.keep_output,
             output_on_failure: args.output_on_failure,
-            need_own_lease: need_own_lease.into_iter().flatten().collect(),
+            need_own_lease: need_own_lease(args),
             accepts_other_statuses: !args.success_exit.is_empty(),
             every: args.every.clone(),
             trigger: args.trigger,
-            policy: RunPolicy {
-                tries: args.tries,
-                grace: args.grace,
-                at_most_once: args.at_most_once,
-                latest_start: args.lock.wait.flatten(),
-                preference: args
-                    .prefer
-                    .as_ref()
-                    .and_then(|list| Preference::of(list, &config::claimant(&[], None).host)),
-                preferred_host: args
-                    .prefer
-                    .as_deref()
-                    .and_then(|list| Some(Preference::names(list).next()?.to_owned())),
-            },
+            policy: policy(args),
             rerun_options: rerun_options(args),
             directory: config::directory(),
             stray_word: args.stray_word.clone(),
@@ -138,13 +78,16 @@ impl RunSpec {
     pub(super) fn why_ended(&self, outcome: &Outcome) -> Option<String> {
         let timeout = self.plan.timeout.unwrap_or_default();
         let why = output::why_ended(&self.claim.key, timeout, outcome)?;
+
         let is_not_found =
             matches!(outcome, Outcome::NotStarted(fault) if fault.kind == Unstarted::NotFound);
-        let stray_word = self.stray_word.as_ref().filter(|_| is_not_found);
-        Some(match stray_word.and_then(StrayWord::hint_if_not_found) {
-            Some(hint) => format!("{why}; {hint}"),
-            None => why,
-        })
+        if is_not_found
+            && let Some(word) = &self.stray_word
+            && let Some(hint) = word.hint_if_not_found()
+        {
+            return Some(format!("{why}; {hint}"));
+        }
+        Some(why)
     }
 
     /// Returns whether `dblock run --key KEY -- COMMAND` would do the same work as this run.
@@ -162,11 +105,16 @@ impl RunSpec {
     fn details(&self, start: Option<&ScheduledStart>) -> RunDetails {
         let calendar = start.and_then(ScheduledStart::calendar);
         let has_nameless_zone = calendar.is_some_and(|calendar| !calendar.has_named_zone());
+
         RunDetails {
             stopped_by: None,
             restart_of: start.and_then(|start| start.admission.restart_of.clone()),
             options: self.rerun_options.clone(),
-            zone: config::tz().filter(|_| has_nameless_zone),
+            zone: if has_nameless_zone {
+                config::tz()
+            } else {
+                None
+            },
         }
     }
 
@@ -188,6 +136,7 @@ impl RunSpec {
         {
             names_zone = calendar.remove_zone(&name);
         }
+
         let mut start = ScheduledStart::starting_at(every, clock::host_time());
         start.names_zone = names_zone;
         start.policy = self.policy.clone();
@@ -197,6 +146,7 @@ impl RunSpec {
             _ if processes::is_reboot_job() => Trigger::Reboot,
             _ => Trigger::Scheduler,
         };
+
         let schema = settings.schema.as_deref();
         let command = config::command_for_job_id(&self.command);
         start.identity = StartIdentity {
@@ -205,6 +155,7 @@ impl RunSpec {
             job: JobIdentity::new(who, &command, schema),
             origin: Some(Origin::new(&who.host, &config::machine(), &command, schema)),
         };
+
         Some(start.in_one_of(&config::cron_zones()))
     }
 
@@ -230,6 +181,7 @@ impl RunSpec {
             }
             None => Refused::of(refusal, &self.claim),
         };
+
         if let Some(role) = role {
             role.apply_to(&mut refused);
         }
@@ -238,10 +190,15 @@ impl RunSpec {
 
     /// Returns the context to store with the run's history entry. Call this before the job reads its input.
     pub(super) fn context(&self, start: Option<&ScheduledStart>) -> RunContext {
+        // Without a directory, no version suggests a command that repeats the run.
+        let directory = match &self.directory {
+            Some(directory) if self.is_repeatable() => Some(directory.clone()),
+            _ => None,
+        };
+
         RunContext {
             due: DueTimes::of(start).due,
-            // Without a directory, no version suggests a command that repeats the run.
-            directory: self.directory.clone().filter(|_| self.is_repeatable()),
+            directory,
             details: self.details(start),
         }
     }
@@ -258,6 +215,7 @@ impl RunSpec {
         if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
             *succeeded = entry.succeeded();
         }
+
         let is_once = self.claim.condition == Some(Condition::Once);
         match (start, entry) {
             (Some(start), Some(entry)) => {
@@ -281,31 +239,198 @@ impl RunSpec {
     }
 }
 
-/// Hooks and `--report` are left out, because the person who repeats a run sees how it ends.
+fn claim(args: &RunOptions, kill_after: Duration) -> Claim {
+    let condition = if args.once {
+        Some(Condition::Once)
+    } else {
+        args.order.map(Condition::Order)
+    };
+
+    let mut claim = Claim::new(&args.lock, Kind::Run)
+        .with_condition(condition)
+        .shared_if(args.shared);
+    claim.time_limit = args.timeout.map(|timeout| TimeLimit {
+        length: timeout.saturating_add(kill_after),
+        is_own: !args.has_default_timeout,
+    });
+    claim
+}
+
+fn plan(args: &RunOptions) -> RunPlan {
+    let line = Timeline::fitting(args.lock.ttl, args.kill_after);
+    RunPlan {
+        lease: LeasePlan {
+            line,
+            delays_after_loss: !args.lock.lock_delay.is_zero(),
+        },
+        timeout: args.timeout,
+        kill_after: args.kill_after.unwrap_or(line.grace()),
+        kill_mode: match args.kill_mode {
+            KillModeArg::All => KillMode::All,
+            KillModeArg::Mixed => KillMode::Mixed,
+        },
+        runs_once: args.once || args.every.is_some() || args.lock.once_per.is_some(),
+        accepted: Accepted::new(&args.success_exit),
+        leftovers: match args.leftovers {
+            LeftoversArg::Wait => Leftovers::Wait,
+            LeftoversArg::Kill => Leftovers::Kill,
+            LeftoversArg::Leave => Leftovers::Leave,
+        },
+    }
+}
+
+fn epilogue(args: &RunOptions, settings: Option<&config::Settings>) -> Epilogue {
+    Epilogue {
+        key: args.lock.key.clone(),
+        report: args.report.clone(),
+        on_busy: args.on_busy.clone(),
+        on_lost: args.on_lost.clone(),
+        on_failure: args.on_failure.clone(),
+        on_success: args.on_success.clone(),
+        hidden: if args.pass_credentials {
+            &[]
+        } else {
+            config::credential_variables(settings)
+        },
+    }
+}
+
+fn policy(args: &RunOptions) -> RunPolicy {
+    let mut policy = RunPolicy {
+        tries: args.tries,
+        grace: args.grace,
+        at_most_once: args.at_most_once,
+        latest_start: args.lock.wait.flatten(),
+        preference: None,
+        preferred_host: None,
+    };
+
+    if let Some(hosts) = &args.prefer {
+        let this_host = config::claimant(&[], None).host;
+        policy.preference = Preference::of(hosts, &this_host);
+        policy.preferred_host = Preference::names(hosts).next().map(str::to_owned);
+    }
+    policy
+}
+
+/// Returns the given options to warn about if `--reentrant` runs the command under the lease of an
+/// enclosing job. Nothing supervises the command then, so `--timeout` would not stop it.
+fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
+    // No `..` here: a new option must not compile until it has its place in this list.
+    let RunOptions {
+        timeout,
+        kill_after,
+        report,
+        on_lost,
+        on_failure,
+        on_success,
+        // These are about getting the lock, which the enclosing job has done.
+        lock: _,
+        store: _,
+        reentrant: _,
+        shared: _,
+        on_busy: _,
+        // These conflict with `--reentrant`, or need `--every`, which does.
+        once: _,
+        order: _,
+        every: _,
+        tries: _,
+        grace: _,
+        trigger: _,
+        at_most_once: _,
+        prefer: _,
+        // Released versions accept these without a warning, and a silent line has to stay silent.
+        success_exit: _,
+        kill_mode: _,
+        leftovers: _,
+        keep_output: _,
+        output_on_failure: _,
+        pass_credentials: _,
+        // These are no options.
+        command: _,
+        has_default_timeout: _,
+        own_options_of_every: _,
+        stray_word: _,
+    } = args;
+
+    let options = [
+        ("--timeout", timeout.is_some()),
+        ("--kill-after", kill_after.is_some()),
+        ("--report", report.is_some()),
+        ("--on-lost", on_lost.is_some()),
+        ("--on-failure", on_failure.is_some()),
+        ("--on-success", on_success.is_some()),
+    ];
+    options
+        .into_iter()
+        .filter(|(_, is_given)| *is_given)
+        .map(|(option, _)| option)
+        .collect()
+}
+
+/// Returns the options for the command that `status` suggests after a failure, such as
+/// `["--timeout", "1h", "--keep-output"]`.
 fn rerun_options(args: &RunOptions) -> Vec<String> {
-    let lengths = [
-        (
-            "--ttl",
-            Some(args.lock.ttl.get()).filter(|ttl| *ttl != Ttl::DEFAULT),
-        ),
-        ("--timeout", args.timeout),
-        ("--kill-after", args.kill_after),
-    ];
-    let flags = [
-        ("--at-most-once", args.at_most_once),
-        ("--keep-output", args.keep_output),
-        ("--pass-credentials", args.pass_credentials),
-        ("--kill-mode=mixed", args.kill_mode == KillModeArg::Mixed),
-        ("--leftovers=kill", args.leftovers == LeftoversArg::Kill),
-        ("--leftovers=leave", args.leftovers == LeftoversArg::Leave),
-    ];
+    // No `..` here: a new option must not compile until it has its place in this list.
+    let RunOptions {
+        lock,
+        timeout,
+        kill_after,
+        at_most_once,
+        keep_output,
+        pass_credentials,
+        kill_mode,
+        leftovers,
+        // The suggestion has these from the schedule, the history and the reader's own settings.
+        every: _,
+        grace: _,
+        command: _,
+        store: _,
+        // The person who repeats a run chooses when and where.
+        tries: _,
+        trigger: _,
+        prefer: _,
+        reentrant: _,
+        // That person also sees how it ends.
+        report: _,
+        on_busy: _,
+        on_lost: _,
+        on_failure: _,
+        on_success: _,
+        output_on_failure: _,
+        // With these, `status` suggests no command: see `RunSpec::is_repeatable`.
+        once: _,
+        order: _,
+        shared: _,
+        success_exit: _,
+        // These are no options.
+        has_default_timeout: _,
+        own_options_of_every: _,
+        stray_word: _,
+    } = args;
+
     let mut words = Vec::new();
-    for (option, length) in lengths {
+    if lock.ttl.get() != Ttl::DEFAULT {
+        words.extend(["--ttl".to_owned(), output::duration_word(lock.ttl.get())]);
+    }
+    for (option, length) in [("--timeout", timeout), ("--kill-after", kill_after)] {
         if let Some(length) = length {
-            words.extend([option.to_owned(), output::duration_word(length)]);
+            words.extend([option.to_owned(), output::duration_word(*length)]);
         }
     }
-    let given = flags.into_iter().filter(|(_, is_given)| *is_given);
-    words.extend(given.map(|(flag, _)| flag.to_owned()));
+
+    let flags = [
+        ("--at-most-once", *at_most_once),
+        ("--keep-output", *keep_output),
+        ("--pass-credentials", *pass_credentials),
+        ("--kill-mode=mixed", *kill_mode == KillModeArg::Mixed),
+        ("--leftovers=kill", *leftovers == LeftoversArg::Kill),
+        ("--leftovers=leave", *leftovers == LeftoversArg::Leave),
+    ];
+    for (flag, is_given) in flags {
+        if is_given {
+            words.push(flag.to_owned());
+        }
+    }
     words
 }
