@@ -100,14 +100,3 @@ pub struct RunContext {
     pub(crate) directory: Option<String>,
     pub(crate) details: RunDetails,
 }
-
-impl RunContext {
-    /// Returns what the tables of versions 0.2.1 and 0.2.2 have room for.
-    #[cfg(any(feature = "mysql", feature = "postgres"))]
-    pub(super) fn without_details(&self) -> Self {
-        Self {
-            details: RunDetails::default(),
-            ..self.clone()
-        }
-    }
-}

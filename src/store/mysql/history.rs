@@ -3,19 +3,21 @@
 use super::schema::{HISTORY, Missing};
 use super::sql::SQL;
 use crate::lock::{Entry, Key};
-use crate::store::RunContext;
-use crate::store::sql::join;
+use crate::store::sql::{Assignment, join};
 
 /// Records the end of a lease. The holder's report replaces those of others, but not
 /// vice versa.
-pub(super) fn record(entry: &Entry, context: Option<&RunContext>, missing: &Missing) -> String {
+pub(super) fn record(entry: &Entry, context: Option<&[Assignment]>, missing: &Missing) -> String {
     let mut row = missing.without(HISTORY, SQL.entry_columns(entry));
-    row.extend(context.into_iter().flat_map(|it| SQL.context_columns(it)));
-    let replace = row.iter().map(|(name, _)| format!("{name}=VALUES({name})"));
+    if let Some(context) = context {
+        row.extend_from_slice(context);
+    }
+
     let changes = if entry.reported_by_others {
         "token=token".to_owned()
     } else {
-        join(replace, ",")
+        let replacements = row.iter().map(|(name, _)| format!("{name}=VALUES({name})"));
+        join(replacements, ",")
     };
     SQL.upsert(HISTORY, "token,owner_id", &row, &changes)
 }

@@ -14,7 +14,8 @@ use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
 use crate::store::sql::{
-    self, Addition, Assignment, Exchange, Handle, Packet, SqlClient, StatementResult, statements,
+    self, Addition, Assignment, Exchange, Handle, OptionalColumn, Packet, SqlClient,
+    StatementResult, statements,
 };
 use crate::store::{Finding, Initialized, Result, StoreError};
 
@@ -66,9 +67,6 @@ pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) 
 
 /// A session that waits for a table blocks all later ones, including renewals.
 const SHORT_LOCK_TIMEOUT: &str = "SET SESSION lock_wait_timeout=1";
-
-/// The columns of the history that a separate statement fills. They are optional.
-const DETAILS: [&str; 4] = ["output", "due", "directory", "details"];
 
 /// The schema version. A dblock refuses a newer one: raise it with a change that
 /// older dblocks must not work with.
@@ -194,6 +192,11 @@ impl Column {
         !self.has("NOT NULL")
     }
 
+    /// Returns whether it is a column of the history that runs do without in silence.
+    fn is_optional(&self) -> bool {
+        OptionalColumn::named(&self.name).is_some()
+    }
+
     /// Returns whether an INSERT may omit it.
     fn can_be_left_out(&self) -> bool {
         self.is_nullable() || ["DEFAULT", " AS "].iter().any(|word| self.has(word))
@@ -280,9 +283,12 @@ pub(super) fn judge(
 /// Returns the columns that a table of an earlier version lacks, and that dblock can do
 /// without.
 fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
-    let is_missed = |column: &&Column| column.is_nullable() && !DETAILS.contains(&&*column.name);
-    let name = |column: &Column| format!("{}.{}", want.name, column.name);
-    Missing(want.lacking(table).filter(is_missed).map(name).collect())
+    let names = want
+        .lacking(table)
+        .filter(|column| column.is_nullable() && !column.is_optional())
+        .map(|column| format!("{}.{}", want.name, column.name))
+        .collect();
+    Missing(names)
 }
 
 /// How the tables differ from `schema.sql`.
@@ -291,7 +297,7 @@ struct Comparison {
     unseen: Vec<&'static str>,
     /// The missing columns that can be added.
     additions: Vec<Addition>,
-    /// Whether only [`DETAILS`] are missing.
+    /// Whether nothing is missing but optional columns of the history.
     suffices: bool,
 }
 
@@ -307,7 +313,7 @@ fn compare(client: &mut ReconnectingClient) -> Result<Comparison> {
             continue;
         };
         for column in want.lacking(&table) {
-            found.suffices &= DETAILS.contains(&&*column.name);
+            found.suffices &= column.is_optional();
             if column.can_be_left_out() {
                 let table = &want.name;
                 let name = &column.name;
@@ -537,6 +543,13 @@ mod tests {
             let mut new = table.columns.iter().skip(first);
             assert!(new.all(Column::can_be_left_out), "{}", table.name);
         }
+    }
+
+    #[test]
+    fn the_history_has_the_optional_columns() {
+        let history = TABLES.iter().find(|table| table.name == HISTORY);
+        let columns = &history.expect("the history").columns;
+        sql::assert_ends_with_optional_columns(columns.iter().map(|column| &*column.name));
     }
 
     #[test]

@@ -2,8 +2,7 @@
 
 use super::sql::SQL;
 use crate::lock::{Entry, Key};
-use crate::store::RunContext;
-use crate::store::sql::{into, join};
+use crate::store::sql::{Assignment, into, join};
 
 const HISTORY: &str = "dblock.history";
 
@@ -13,15 +12,19 @@ pub(super) fn record(entry: &Entry) -> String {
     record_with(entry, None)
 }
 
-pub(super) fn record_with(entry: &Entry, context: Option<&RunContext>) -> String {
+pub(super) fn record_with(entry: &Entry, context: Option<&[Assignment]>) -> String {
     let mut row = SQL.entry_columns(entry);
-    row.extend(context.into_iter().flat_map(|it| SQL.context_columns(it)));
-    let names = row.iter().map(|(name, _)| name);
-    let replace = names.map(|name| format!("{name}=excluded.{name}"));
+    if let Some(context) = context {
+        row.extend_from_slice(context);
+    }
+
     if entry.reported_by_others {
         format!("INSERT {} ON CONFLICT DO NOTHING", into(HISTORY, &row))
     } else {
-        SQL.upsert(HISTORY, "token,owner_id", &row, &join(replace, ","))
+        let replacements = row
+            .iter()
+            .map(|(name, _)| format!("{name}=excluded.{name}"));
+        SQL.upsert(HISTORY, "token,owner_id", &row, &join(replacements, ","))
     }
 }
 

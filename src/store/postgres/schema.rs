@@ -9,7 +9,8 @@ use super::client::ReconnectingClient;
 use super::database::user;
 use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMED, identifier};
 use crate::store::sql::{
-    self, Addition, Packet, Result, SqlClient, StatementResult, TextRow, join, statements,
+    self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow, join,
+    statements,
 };
 use crate::store::{Finding, Initialized, StoreError};
 
@@ -289,16 +290,9 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
     })
 }
 
-/// The optional columns, in the order in which they are added.
-const CONTEXT: [&str; 3] = [
-    "dblock.history.due",
-    "dblock.history.directory",
-    "dblock.history.details",
-];
-
-/// Selects the last column that each version has added for a run's context.
+/// Selects the names of the history's columns.
 pub(super) const CONTEXT_PROBE: &str = "SELECT attname FROM pg_attribute \
-    WHERE attname IN ('directory','details') AND attrelid=\
+    WHERE attnum>0 AND attrelid=\
     (SELECT oid FROM pg_class WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
 
 /// See [`Store::pending_upgrade`](crate::store::Store::pending_upgrade).
@@ -327,10 +321,14 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
             statement: enable_trimming(),
         });
     }
+
+    // No release on PostgreSQL has lacked `output`, so only the context may be missing.
     let suffices = objects.is_empty()
-        && columns
-            .iter()
-            .all(|column| CONTEXT.contains(&&*column.name));
+        && columns.iter().all(|addition| {
+            addition
+                .optional_column()
+                .is_some_and(OptionalColumn::holds_context)
+        });
     let mut state = match (objects.len(), columns.len()) {
         (0, 0) => Initialized::Unchanged,
         (_, 0) => Initialized::Created,
@@ -364,4 +362,15 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         }
     }
     check(client).map(|()| state)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_history_has_the_optional_columns() {
+        let history = Column::all().filter(|column| column.table == "history");
+        sql::assert_ends_with_optional_columns(history.map(|column| column.name));
+    }
 }

@@ -9,8 +9,6 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Key, Kind, Owner, Phase, Request, Revocation, Row,
     Skips, Token, Waiter,
 };
-use crate::records::RunDetails;
-use crate::store::RunContext;
 use crate::store::error::{Result, StoreError};
 
 /// The value of a column. A text protocol sends numbers as text, too.
@@ -131,14 +129,6 @@ impl dyn Columns + '_ {
             acquired_at: self.optional("acquired_at")?,
             ended_at: Some(self.number("ended_at")?),
             reported_by_others: self.count("hearsay")? != 0,
-        })
-    }
-
-    pub(super) fn context(&self) -> Result<RunContext> {
-        Ok(RunContext {
-            due: self.optional_text("due")?,
-            directory: self.optional_text("directory")?,
-            details: RunDetails::from_json(&self.optional_text("details")?.unwrap_or_default()),
         })
     }
 

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `dialect.rs` | how the databases differ; literals, conditions and inserts |
 //! | `columns.rs` | the mapping between columns and the types of [`crate::lock`] |
+//! | `optional_columns.rs` | the columns of the history that older tables lack |
 //! | `statements.rs` | statements about locks, waiters, skips and old history |
 //! | `packet.rs` | statements that go to a server together, and their results |
 //! | `server.rs` | the lock table on a server, and the meaning of answers |
@@ -18,6 +19,7 @@
 
 mod columns;
 mod dialect;
+mod optional_columns;
 mod packet;
 mod server;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
@@ -32,6 +34,9 @@ mod upgrade;
 pub(super) use super::error::Result;
 pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
+pub(super) use optional_columns::OptionalColumn;
+#[cfg(test)]
+pub(super) use optional_columns::assert_ends_with_optional_columns;
 pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
     LockTable, Success, acquire, after_grant, age_to_trim, holders, is_for_a_job, read_row,

@@ -185,27 +185,18 @@ impl Dialect {
 /// The history and the skip counters.
 impl Dialect {
     pub(crate) fn keep_output(&self, grant: &Grant, output: &str) -> String {
-        let table = self.table("history");
-        let output = self.text(output);
-        let which = self.of_entry(grant);
-        format!("UPDATE {table} SET output={output} WHERE {which}")
+        self.update_entry(grant, &[("output", self.text(output))])
     }
 
     pub(crate) fn keep_context(&self, grant: &Grant, context: &RunContext) -> String {
-        let table = self.table("history");
-        let which = self.of_entry(grant);
-        let changes = assign(&self.context_columns(context));
-        format!("UPDATE {table} SET {changes} WHERE {which}")
+        self.update_entry(grant, &self.context_columns(context))
     }
 
-    pub(crate) fn context_columns(&self, context: &RunContext) -> Vec<Assignment> {
-        let mut columns = vec![
-            ("due", self.optional(context.due.as_deref())),
-            ("directory", self.optional(context.directory.as_deref())),
-        ];
-        let details = context.details.to_json();
-        columns.extend(details.map(|json| ("details", self.text(&json))));
-        columns
+    pub(super) fn update_entry(&self, grant: &Grant, columns: &[Assignment]) -> String {
+        let table = self.table("history");
+        let changes = assign(columns);
+        let which = self.of_entry(grant);
+        format!("UPDATE {table} SET {changes} WHERE {which}")
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.

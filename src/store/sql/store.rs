@@ -4,6 +4,8 @@ use std::collections::HashMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
+use super::dialect::Assignment;
+use super::optional_columns::needs_extra_columns;
 use super::packet::{Handle, Packet, SqlClient, StatementResult};
 use super::server::{KeyRows, LockTable, age_to_trim, read_as, read_row};
 use super::state::SqlState;
@@ -26,8 +28,8 @@ pub(crate) struct LastRecords<'a> {
     change: StateChange,
     /// Whether the lease's terms keep its row. This selects the statement that ends the lease.
     keeps_row: bool,
-    /// The context to store with the run's history entry.
-    pub(crate) context: Option<&'a RunContext>,
+    /// The columns of the run's context, to store with its history entry.
+    pub(crate) context: Option<&'a [Assignment]>,
 }
 
 impl LastRecords<'_> {
@@ -87,12 +89,8 @@ pub(in crate::store) trait SqlStore:
     fn has_column(probed: &StatementResult, name: &str) -> bool;
 
     /// Returns as much of a context as the history has columns for.
-    fn storable(context: &RunContext, probed: &StatementResult) -> Option<RunContext> {
-        if Self::has_column(probed, "details") {
-            Some(context.clone())
-        } else {
-            Self::has_column(probed, "directory").then(|| context.without_details())
-        }
+    fn storable(context: &RunContext, probed: &StatementResult) -> Option<Vec<Assignment>> {
+        Self::Client::SQL.storable_context(context, |name| Self::has_column(probed, name))
     }
 
     /// Does what [`Locks::release`] does. With `last`, the answer is [`Released::NotHeld`] whenever
@@ -211,7 +209,7 @@ impl<S: SqlStore> Records for S {
         let last = LastRecords {
             change,
             keeps_row: rows.contains_key(&grant.slot),
-            context: context.as_ref(),
+            context: context.as_deref(),
         };
         // The rule has recorded the run in the schedule, so the release must not.
         let was_missing = self.state().run.is_missing_from_schedule();
@@ -294,16 +292,19 @@ impl<S: SqlStore> History for S {
         if self.state().run.has_kept_context_of(grant) || !self.writes_history() {
             return Ok(());
         }
-        let update = |context: &_| S::Client::SQL.keep_context(grant, context);
+
+        let sql = S::Client::SQL;
         if !S::LOGS_ERRORS {
-            match self.client().ask(update(context)) {
-                Err(Schema(_)) if *context != context.without_details() => {}
+            match self.client().ask(sql.keep_context(grant, context)) {
+                // The table of version 0.2.1 lacks `details`, but takes the rest.
+                Err(Schema(_)) if needs_extra_columns(context) => {}
                 answer => return answer.map(drop),
             }
         }
+
         let probed = self.client().ask(S::CONTEXT_PROBE)?;
-        if let Some(context) = S::storable(context, &probed) {
-            self.client().ask(update(&context))?;
+        if let Some(columns) = S::storable(context, &probed) {
+            self.client().ask(sql.update_entry(grant, &columns))?;
         }
         Ok(())
     }

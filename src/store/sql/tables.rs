@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
+use super::optional_columns::read_context;
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
 use crate::store::history::HostMatch;
 use crate::store::{
@@ -156,7 +157,7 @@ pub(crate) trait Tables {
             );
             // The table of an earlier version lacks some of the columns.
             let query = format!("SELECT * FROM {table} WHERE token IN ({tokens})");
-            found.extend(self.select(&[query], |row| Ok((row.grant()?, row.context()?)))?);
+            found.extend(self.select(&[query], |row| Ok((row.grant()?, read_context(row)?)))?);
         }
         Ok(found)
     }

@@ -1,6 +1,7 @@
 //! What the tables of an earlier version lack, and how `init` and `doctor` report it.
 
 use super::dialect::join;
+use super::optional_columns::OptionalColumn;
 use crate::store::{Finding, Result, StoreError};
 
 const CHECK: &str = "schema";
@@ -15,22 +16,15 @@ pub(crate) struct Addition {
 }
 
 impl Addition {
-    /// Returns what the column is for, if it is one that a separate statement fills. Runs leave
-    /// such a column out without a warning.
-    fn purpose(&self) -> Option<&'static str> {
+    /// Returns the optional column of the history that this adds, if it adds one.
+    pub(crate) fn optional_column(&self) -> Option<&'static OptionalColumn> {
         let (_, column) = self.name.split_once("history.")?;
-        match column {
-            "output" => Some("the last lines of a failed job"),
-            "due" => Some("a run's due time"),
-            "directory" => Some("a run's directory, without which no rerun is suggested"),
-            "details" => Some("whether a run was stopped or started again, and its options"),
-            _ => None,
-        }
+        OptionalColumn::named(column)
     }
 
     fn description(&self) -> String {
-        match self.purpose() {
-            Some(purpose) => format!("{} ({purpose})", self.name),
+        match self.optional_column() {
+            Some(column) => format!("{} ({})", self.name, column.purpose),
             None => self.name.clone(),
         }
     }

@@ -286,6 +286,11 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_history_has_the_optional_columns() {
+        sql::assert_ends_with_optional_columns(HISTORY.columns.iter().map(|(name, _)| *name));
+    }
+
+    #[test]
     fn tables_that_another_process_has_just_created_are_noticed() {
         let folder = tempfile::tempdir().expect("a folder");
         let open = || Connection::open(folder.path().join("locks.db")).expect("a file");
