@@ -72,12 +72,15 @@ pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
             session.console = console;
             task(&mut session)
         });
+
         let answer = serde_json::to_vec(&result.map_err(ChildError::from))?;
         io::Write::write_all(&mut &writer, &answer)
     })?;
+
     let mut answer = Vec::new();
     reader.read_to_end(&mut answer)?;
     fork::join(child);
+
     let result: Result<T, ChildError> =
         serde_json::from_slice(&answer).context("the process that asks the store has died")?;
     Ok(result?)
@@ -92,14 +95,19 @@ fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
     {
         become_user(user)?;
     }
+
     // Ctrl-C no longer reaches this session, so die with the parent. This must come after switching
     // user, which clears the parent-death signal.
     set_pdeathsig(Signal::SIGKILL)?;
+
     let variables = account.variables(launch.variables());
-    let home = variables.iter().rfind(|(name, _)| *name == "HOME");
-    let home = home.map_or(OsString::new(), |(_, home)| home.clone());
+    let home = match variables.iter().rfind(|(name, _)| *name == "HOME") {
+        Some((_, home)) => home.clone(),
+        None => OsString::new(),
+    };
     // Debian's cron runs a job even if the user's home directory is missing.
     std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/"))?;
+
     account::replace_environment(&variables);
     Ok(())
 }

@@ -29,6 +29,7 @@ pub(super) fn check(
         }
         Err(problem) => problems.push(problem),
     }
+
     let is_unattended = console.is_unattended();
     // Unattended, omit the advice when there are errors: `--check >/dev/null` has never printed
     // advice, and cron would mail it.
@@ -37,6 +38,7 @@ pub(super) fn check(
     }
     problems.sort_by_key(|note| note.line);
     warnings.sort_by_key(|note| note.line);
+
     // Cron would mail the warnings after every successful check.
     let hides_warnings = problems.is_empty() && is_unattended;
     if !hides_warnings {
@@ -44,12 +46,14 @@ pub(super) fn check(
             console.notice(&input.describe(warning));
         }
     }
+
     for problem in &problems {
         output::print(&(output::plain(&input.describe(problem)) + "\n"))?;
     }
     if !problems.is_empty() {
         return Ok(Status::Warning.into());
     }
+
     if !args.store.quiet {
         // If this is piped into crontab(1) by mistake, an empty output would be installed.
         output::print("no problems\n")?;

@@ -22,18 +22,21 @@ pub(super) fn stored_jobs(
     session: &mut Session,
     declarer: &Declarer,
 ) -> Result<Vec<StoredJob>, Error> {
-    let summary = |schedule: &ScheduleState| StoredJob {
+    let schedules = session.ask(|store| store.logbooks(None))?;
+    Ok(schedules
+        .iter()
+        .map(|schedule| stored_job(schedule, declarer))
+        .collect())
+}
+
+fn stored_job(schedule: &ScheduleState, declarer: &Declarer) -> StoredJob {
+    let calendar = schedule.job.calendar.as_ref();
+    StoredJob {
         key: schedule.job.key().as_str().to_owned(),
-        fields: schedule
-            .job
-            .calendar
-            .as_ref()
-            .map(|calendar| calendar.fields().to_owned()),
+        fields: calendar.map(|calendar| calendar.fields().to_owned()),
         crontab: schedule.declaring_crontab(),
         is_only_here: schedule.is_known_only_to(declarer),
-    };
-    let schedules = session.ask(|store| store.logbooks(None))?;
-    Ok(schedules.iter().map(summary).collect())
+    }
 }
 
 pub(super) fn declare<'a>(
@@ -43,8 +46,9 @@ pub(super) fn declare<'a>(
 ) -> Result<(), Error> {
     let zones = config::cron_zones();
     for job in jobs {
-        let (key, job) = (&job.key, declared(job, &zones));
-        let rule = |rows: &mut _, now| schedule::declare(rows, key, &job, declarer, now);
+        let key = &job.key;
+        let declared = declared(job, &zones);
+        let rule = |rows: &mut _, now| schedule::declare(rows, key, &declared, declarer, now);
         session.write(|store, _| store.amend(key, &rule))?;
     }
     Ok(())
@@ -62,6 +66,7 @@ fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     let (Every::Calendar(calendar), Some(host_zone)) = (&job.every, zones.last()) else {
         return declared;
     };
+
     // Cron may ignore the crontab's `CRON_TZ`, and only the first start will show that.
     let mut without_zone = calendar.clone();
     if let Some(name) = &job.cron_tz {
@@ -69,19 +74,23 @@ fn declared(job: &ExpectedJob<'_>, zones: &[TimeZone]) -> DeclaredJob {
     }
     declared.names_zone = without_zone.has_named_zone();
 
-    let (ignoring, obeying) = (without_zone.or_in(host_zone), calendar.or_in(host_zone));
+    let ignoring_cron_tz = without_zone.or_in(host_zone);
+    let obeying_cron_tz = calendar.or_in(host_zone);
     let now = clock::host_time();
-    declared.every = Every::Calendar(if ignoring.next(now) > obeying.next(now) {
-        ignoring
+    let due_later = if ignoring_cron_tz.next(now) > obeying_cron_tz.next(now) {
+        ignoring_cron_tz
     } else {
-        obeying.clone()
-    });
-    let of_crontab = job.tz.as_deref().and_then(schedule::named_zone);
-    let others = zones
+        obeying_cron_tz.clone()
+    };
+    declared.every = Every::Calendar(due_later);
+
+    let crontab_zone = job.tz.as_deref().and_then(schedule::named_zone);
+    declared.in_other_zones = zones
         .iter()
-        .chain(&of_crontab)
-        .map(|zone| without_zone.or_in(zone));
-    declared.in_other_zones = others.chain([obeying]).collect();
+        .chain(&crontab_zone)
+        .map(|zone| without_zone.or_in(zone))
+        .chain([obeying_cron_tz])
+        .collect();
     declared
 }
 
@@ -106,6 +115,7 @@ pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str)
     } else {
         format!("give it --key {key}")
     };
+
     match key_doubt {
         // The twin's host gets the opposite advice. If each host followed its own, the keys would
         // only swap, hence "on every host".
@@ -134,22 +144,26 @@ pub(super) fn other_key(key_doubt: &KeyDoubt, key: &Key, crontab: &str) -> Strin
 /// Returns a line about each job that the crontab had at an earlier declaration, and no longer has.
 /// The twins in `open_doubts` are left out, because the advice for them is to adopt their keys.
 pub(super) fn gone(stored: &StoredJobs<'_>, open_doubts: &[KeyDoubt]) -> Vec<String> {
-    let is_twin = |job: &&StoredJob| open_doubts.contains(&KeyDoubt::Twin(job.key.clone()));
-    let describe = |job: &StoredJob| {
-        let key = Key::from_store(job.key.clone());
-        let retire = on_key("retire", &key);
-        if job.is_only_here {
-            format!(
-                "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone: {retire}"
-            )
-        } else {
-            format!(
-                "\"{key}\" is not in this crontab, but other hosts may run it; once none does: {retire}"
-            )
-        }
-    };
-    let gone = stored.gone().into_iter().filter(|job| !is_twin(job));
-    gone.map(describe).collect()
+    stored
+        .gone()
+        .into_iter()
+        .filter(|job| !open_doubts.contains(&KeyDoubt::Twin(job.key.clone())))
+        .map(describe_gone)
+        .collect()
+}
+
+fn describe_gone(job: &StoredJob) -> String {
+    let key = Key::from_store(job.key.clone());
+    let retire = on_key("retire", &key);
+    if job.is_only_here {
+        format!(
+            "\"{key}\" is no longer in this crontab; look for it on the other hosts, and if it is gone: {retire}"
+        )
+    } else {
+        format!(
+            "\"{key}\" is not in this crontab, but other hosts may run it; once none does: {retire}"
+        )
+    }
 }
 
 /// Adds a remark about each key whose last crontab entry was removed, unless [`gone`] has already

@@ -89,6 +89,7 @@ impl Dialogue {
         if let Some(line) = &proposal.line_instead {
             self.show_line(proposal, &masking::without_passwords(line));
         }
+
         if proposal.is_open {
             proposal.placement = self.ask_placement(proposal)?;
             proposal.is_answered = self.asks;
@@ -121,16 +122,19 @@ impl Dialogue {
         if line.contains("***") {
             reminders.push("write the password in place of ***");
         }
+
         if self.is_on_screen() {
             output::explain(&format!("    {}\n", output::plain(line)));
             for reminder in reminders {
                 output::paragraph(&sentence(reminder), INDENT);
             }
         } else {
-            let instead = format!("instead: {line}");
-            for text in [&*instead].into_iter().chain(reminders) {
+            let number = proposal.line;
+            self.console
+                .notice(&format_args!("line {number}: instead: {line}"));
+            for reminder in reminders {
                 self.console
-                    .notice(&format_args!("line {}: {text}", proposal.line));
+                    .notice(&format_args!("line {number}: {reminder}"));
             }
         }
     }
@@ -139,10 +143,14 @@ impl Dialogue {
     pub(super) fn show_change(self, change: &ChangedLine) {
         let text = masking::without_passwords(&change.text);
         let heading = format!("line {} becomes: {text}", change.line);
-        let remark = "the comment above it overrides the line; to change an option that the \
-                      comment has, edit the comment";
-        let remarks = Vec::from_iter(change.follows_comment.then(|| remark.to_owned()));
-        self.show(&heading, &remarks);
+
+        if change.follows_comment {
+            let remark = "the comment above it overrides the line; to change an option that the \
+                          comment has, edit the comment";
+            self.show(&heading, &[remark.to_owned()]);
+        } else {
+            self.show(&heading, &[]);
+        }
     }
 
     /// Says what dblock cannot know about a job, before the user decides.
@@ -250,6 +258,7 @@ impl Dialogue {
             self.say(INTERRUPTIONS);
             return Ok(false);
         }
+
         self.say(
             "cron never repeats a job that has failed. dblock can let the next host try it again, \
              which is safe only for jobs that can be run twice",
@@ -296,6 +305,7 @@ impl Dialogue {
         if !self.asks {
             return Ok(proposed_value);
         }
+
         let prompt = format!("{question} [{}/{other}] ", proposed.to_uppercase());
         let help = format!("  Type {proposed} or {other}, or press Enter for {proposed}: ");
         Self::read_choice(&prompt, &help, choices, Some(proposed_value))
@@ -319,8 +329,10 @@ impl Dialogue {
             if answer.is_empty() {
                 return default;
             }
-            let choice = choices.iter().find(|(word, _)| word.starts_with(answer));
-            choice.map(|(_, value)| *value)
+            choices
+                .iter()
+                .find(|(word, _)| word.starts_with(answer))
+                .map(|(_, value)| *value)
         })
     }
 
@@ -354,7 +366,11 @@ fn sentence(clause: &str) -> String {
     let ends_in_command = clause
         .rsplit_once(": ")
         .is_some_and(|(_, end)| end.starts_with("dblock retire "));
-    let mut sentence = format!("{clause}{}", if ends_in_command { "" } else { "." });
+    let mut sentence = clause.to_owned();
+    if !ends_in_command {
+        sentence.push('.');
+    }
+
     // These names are always written in lower case.
     let begins_with_name = ["dblock", "whenever"]
         .iter()

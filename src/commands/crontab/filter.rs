@@ -35,6 +35,7 @@ pub(super) fn filter(
     let mut source = open(file)?;
     let mut bytes = Vec::new();
     let input = Input::read(file, &mut source, &mut bytes);
+
     let edit = AssertUnwindSafe(|| edit(&mut session, args, &input?));
     match panic::catch_unwind(edit).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
         Ok(edited) => output::deliver(&edited)?,
@@ -56,6 +57,7 @@ pub(crate) fn pass_through(args: &[OsString]) {
             ..Console::default()
         });
     }
+
     match file_argument(args).and_then(|path| fs::File::open(path).ok()) {
         Some(mut file) => drop(io::copy(&mut file, &mut io::stdout())),
         None => pass_standard_input(),
@@ -65,13 +67,15 @@ pub(crate) fn pass_through(args: &[OsString]) {
 /// Returns the last argument that names a file and is not the value of an option.
 fn file_argument(args: &[OsString]) -> Option<&Path> {
     let definition = cli::command();
-    let options = definition.find_subcommand("crontab").into_iter();
-    let options_with_value: Vec<String> = options
+    let options_with_value: Vec<String> = definition
+        .find_subcommand("crontab")
+        .into_iter()
         .flat_map(clap::Command::get_arguments)
         .filter(|option| option.get_action().takes_values())
         .filter_map(clap::Arg::get_long)
         .map(|name| format!("--{name}"))
         .collect();
+
     for pair in args.windows(2).skip(1).rev() {
         let path = Path::new(&pair[1]);
         let is_value = options_with_value.iter().any(|option| pair[0] == **option);
@@ -98,11 +102,13 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
         }
         return Ok(Box::new(io::stdin()));
     };
+
     let error = match fs::File::open(path) {
         Ok(_) if path.is_dir() => io::ErrorKind::IsADirectory.into(),
         Ok(file) => return Ok(Box::new(file)),
         Err(error) => error,
     };
+
     // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`.
     pass_standard_input();
     Err(ConfigError::Config(format!(
@@ -116,32 +122,37 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     let machine = Machine::new(&args.store);
     let invalid = |note: LineNote| input.invalid(&note);
     let table = input.table(args, &machine).map_err(invalid)?;
+
     let edit = if args.undo {
-        crontab::undo(&table)
+        crontab::undo(&table).map_err(invalid)?
     } else {
-        crontab::convert(&table, &options(args, &program()?, Mode::Filter)?, &machine)
+        let program = program()?;
+        let options = options(args, &program, Mode::Filter)?;
+        crontab::convert(&table, &options, &machine).map_err(invalid)?
     };
-    let edit = edit.map_err(invalid)?;
     let bytes = input.encode(&edit.text)?;
     let edited = Table::read(&edit.text, Some(table.format), &machine);
+
     let mut lines = Vec::from_iter(edit.notes.iter().map(|note| input.describe(note)));
     if let Ok(edited) = &edited
         && !args.undo
-        && edit.text != input.text
     {
-        let flocks = crontab::shared_flocks(edited, |line| line).into_iter();
-        lines.extend(flocks.map(|note| format!("warning: {}", input.describe(&note))));
+        if edit.text != input.text {
+            for note in crontab::shared_flocks(edited, |line| line) {
+                lines.push(format!("warning: {}", input.describe(&note)));
+            }
+        }
+        for advice in crontab::advice(edited, &machine) {
+            let note = advice.in_one_line();
+            lines.push(format!("warning: {}", input.describe(&note)));
+        }
     }
-    if let Ok(edited) = &edited
-        && !args.undo
-    {
-        let advice = crontab::advice(edited, &machine).into_iter();
-        lines.extend(advice.map(|it| format!("warning: {}", input.describe(&it.in_one_line()))));
-    }
+
     if args.declare {
         let edited = edited.as_ref().map_err(|note| input.invalid(note))?;
         lines.extend(declare_jobs(session, args, input, edited, &machine)?);
     }
+
     for line in &lines {
         console.notice(line);
     }
@@ -149,6 +160,7 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     for note in &edit.new_keys {
         console.warn(&input.describe(note));
     }
+
     if edit.text == input.text {
         console.notice(&"nothing to change");
     } else if !args.undo {
@@ -204,11 +216,10 @@ fn declare_jobs(
 
     let stored = StoredJobs::new(&stored, &jobs, declarer.crontab);
     let mut lines = vec![format!("jobs declared: {}", jobs.len())];
-    lines.extend(
-        crontab::undeclarable(table)
-            .iter()
-            .map(|note| input.describe(note)),
-    );
+    for note in crontab::undeclarable(table) {
+        lines.push(input.describe(&note));
+    }
+
     let mut key_doubts = Vec::new();
     for job in &jobs {
         let Some(key_doubt) = stored.key_doubt(job) else {
@@ -223,6 +234,7 @@ fn declare_jobs(
             key_doubts.push(key_doubt);
         }
     }
+
     lines.extend(declare::gone(&stored, &key_doubts));
     Ok(lines)
 }

@@ -36,11 +36,15 @@ impl<'a> Input<'a> {
             let why = format!("a crontab has at most {SIZE_MAX} bytes");
             return Err(ConfigError::Config(why).into());
         }
-        let text = str::from_utf8(bytes).map(str::to_owned);
+
+        let (text, is_latin) = match str::from_utf8(bytes) {
+            Ok(text) => (text.to_owned(), false),
+            Err(_) => (bytes.iter().copied().map(char::from).collect(), true),
+        };
         Ok(Self {
             file,
-            is_latin: text.is_err(),
-            text: text.unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect()),
+            text,
+            is_latin,
         })
     }
 
@@ -70,6 +74,7 @@ impl<'a> Input<'a> {
             // done so, and its output must stay the same.
             None
         };
+
         Table::read(&self.text, args.format.or(format), machine)
     }
 
@@ -77,7 +82,10 @@ impl<'a> Input<'a> {
     fn system_file(&self) -> Option<String> {
         let path = std::path::absolute(self.file?).ok()?;
         let is_system = path == Path::new("/etc/crontab") || path.parent()?.ends_with("cron.d");
-        is_system.then_some(path.file_name()?.display().to_string())
+        if !is_system {
+            return None;
+        }
+        Some(path.file_name()?.display().to_string())
     }
 
     /// Returns the crontab's user, if the file is in cron's spool directory.
@@ -85,17 +93,24 @@ impl<'a> Input<'a> {
         let path = std::path::absolute(self.file?).ok()?;
         let directory = path.parent()?;
         let name = path.file_name()?.to_str()?;
+
         let spools = ["crontabs", "spool/cron", "spool/cron/tabs"];
         let is_spool = spools.iter().any(|spool| directory.ends_with(spool));
-        (is_spool && machine.has_user(name)).then(|| name.to_owned())
+        if is_spool && machine.has_user(name) {
+            Some(name.to_owned())
+        } else {
+            None
+        }
     }
 
     /// Returns the name that identifies the crontab on every host: `/backup` for /etc/cron.d/backup,
     /// or the user name for a user's crontab.
     pub(super) fn name(&self, machine: &Machine) -> String {
-        let of_system = self.system_file().map(|name| format!("/{name}"));
-        let name = of_system.or_else(|| self.spool_user(machine));
-        name.unwrap_or_else(|| config::claimant(&[], None).user)
+        if let Some(file_name) = self.system_file() {
+            return format!("/{file_name}");
+        }
+        self.spool_user(machine)
+            .unwrap_or_else(|| config::claimant(&[], None).user)
     }
 
     /// Formats a note with its location, such as `FILE:LINE`. Masks passwords, because notes quote commands.

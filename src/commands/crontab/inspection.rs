@@ -98,9 +98,11 @@ impl Stores<'_> {
     pub(super) fn inspect(&self, jobs: &[ExpectedJob<'_>]) -> Result<Inspection, Error> {
         let mut inspection = Inspection::default();
         let launches = by_launch(jobs, self.machine);
-        let has_settings_of_fallback =
-            |(launch, _): &(&Launch<'_>, _)| launch.settings() == self.fallback.settings();
-        if !launches.iter().any(has_settings_of_fallback) {
+
+        let has_settings_of_fallback = launches
+            .iter()
+            .any(|(launch, _)| launch.settings() == self.fallback.settings());
+        if !has_settings_of_fallback {
             let (known, conversions) = self.read_fallback().unwrap_or_default();
             let stored = StoredJobs::new(&known, jobs, self.declarer.crontab);
             inspection.remarks.extend(declare::gone(&stored, &[]));
@@ -108,19 +110,15 @@ impl Stores<'_> {
                 inspection.add_conversions(conversions);
             }
         }
+
         for (launch, indices) in launches {
             let account = self.account(launch)?;
             let keys = Vec::from_iter(indices.iter().map(|index| &jobs[*index].key));
-            let file = self.machine.file_for_settings(launch.user);
-            let examine = |session: &mut Session| {
-                examine(session, launch, &keys, &self.declarer)
-                    .map_err(|error| with_advice_for_cron(error, &account, file))
-            };
-            let findings = as_cron(launch, &account, self.console, examine)
-                .with_context(|| format!("cron could not run the jobs of {}", account.name))?;
+            let findings = self.examine_as_cron(launch, &account, &keys)?;
             inspection.stores.insert(describe(&findings, &account));
+
             let stored = StoredJobs::new(&findings.known, jobs, self.declarer.crontab);
-            let mut mentioned = Vec::new();
+            let mut open_doubts = Vec::new();
             for index in indices {
                 let job = &jobs[index];
                 if findings.open_to_long_ttl.contains(job.key.as_str()) {
@@ -130,13 +128,16 @@ impl Stores<'_> {
                     inspection.may_keep_output.insert(index);
                 }
                 if let Some(key_doubt) = stored.key_doubt(job) {
-                    mentioned.extend((!job.is_named).then(|| key_doubt.clone()));
+                    if !job.is_named {
+                        open_doubts.push(key_doubt.clone());
+                    }
                     inspection.key_doubts.push((index, key_doubt));
                 }
             }
+
             inspection
                 .remarks
-                .extend(declare::gone(&stored, &mentioned));
+                .extend(declare::gone(&stored, &open_doubts));
             inspection.has_preference |= findings.has_preference;
             inspection.add_conversions(findings.conversions);
             if !findings.old_hosts.is_empty() {
@@ -147,12 +148,28 @@ impl Stores<'_> {
                 ));
             }
         }
-        let unknown = jobs.iter().filter(|job| job.launch.is_none());
-        inspection.remarks.extend(unknown.map(|job| {
+
+        for job in jobs.iter().filter(|job| job.launch.is_none()) {
             let key = &job.key;
-            format!("\"{key}\" is not declared, because its store is known only when its line runs")
-        }));
+            inspection.remarks.insert(format!(
+                "\"{key}\" is not declared, because its store is known only when its line runs"
+            ));
+        }
         Ok(inspection)
+    }
+
+    fn examine_as_cron(
+        &self,
+        launch: &Launch<'_>,
+        account: &Account,
+        keys: &[&Key],
+    ) -> Result<Findings, Error> {
+        let file = self.machine.file_for_settings(launch.user);
+        as_cron(launch, account, self.console, |session| {
+            examine(session, launch, keys, &self.declarer)
+                .map_err(|error| with_advice_for_cron(error, account, file))
+        })
+        .with_context(|| format!("cron could not run the jobs of {}", account.name))
     }
 
     /// Reads the jobs and the answers in the store that the crontab has used before, or would use.
@@ -184,18 +201,10 @@ impl Stores<'_> {
         jobs: &[ExpectedJob<'_>],
         answers: Option<&Conversion>,
     ) -> Result<usize, Error> {
-        let store_answers = |session: &mut Session| {
-            let Some(answers) = answers else {
-                return Ok(());
-            };
-            let key = Conversion::key(self.declarer.crontab);
-            session.ask(|store| store.amend(&key, &|rows, now| answers.write(&key, rows, now)))
-        };
-
         let launches = by_launch(jobs, self.machine);
         // The other hosts also have to learn that no job gets a lock.
         if launches.is_empty() && answers.is_some() {
-            self.ask_fallback(store_answers);
+            self.ask_fallback(|session| self.store_answers(session, answers));
         }
 
         let mut count = 0;
@@ -205,11 +214,23 @@ impl Stores<'_> {
                 fork::release_streams();
                 let own = indices.iter().map(|index| &jobs[*index]);
                 declare::declare(session, own, &self.declarer)?;
-                store_answers(session)
+                self.store_answers(session, answers)
             })?;
             count += indices.len();
         }
         Ok(count)
+    }
+
+    fn store_answers(
+        &self,
+        session: &mut Session,
+        answers: Option<&Conversion>,
+    ) -> Result<(), Error> {
+        let Some(answers) = answers else {
+            return Ok(());
+        };
+        let key = Conversion::key(self.declarer.crontab);
+        session.ask(|store| store.amend(&key, &|rows, now| answers.write(&key, rows, now)))
     }
 
     fn account(&self, launch: &Launch<'_>) -> Result<Account, ConfigError> {
@@ -249,6 +270,7 @@ fn by_launch<'a>(
         let has_command = *has_command_by_settings
             .entry(launch.identity(false))
             .or_insert_with(|| may_have_password_command(launch, machine));
+
         let identity = launch.identity(has_command);
         let (_, indices) = groups.entry(identity).or_insert((launch, Vec::new()));
         indices.push(index);
@@ -279,11 +301,14 @@ fn examine(
     let Some(settings) = session.settings_if_any()? else {
         return Err(ConfigError::Config(NO_STORE.to_owned()).into());
     };
+
     let mut store = settings.endpoint.open(trial::limits(settings));
     retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
+
     let has_history =
         settings.history && !settings.endpoint.offers().lacks.contains(&Feature::History);
-    let (store, is_lock_file) = (settings.endpoint.identity(), settings.is_lock_file());
+    let store_identity = settings.endpoint.identity();
+    let is_lock_file = settings.is_lock_file();
     let long_ttl = [("--ttl", Requirement::Ttl(Ttl::new(LONG_TTL)?))];
     let allows_long_ttl = !is_lock_file && store::refusal(&*settings.endpoint, &long_ttl).is_none();
 
@@ -294,8 +319,9 @@ fn examine(
     };
 
     let file = session.sources.file()?;
-    let (mut open_to_long_ttl, mut has_preference) = (BTreeSet::new(), false);
+    let mut open_to_long_ttl = BTreeSet::new();
     let mut open_to_kept_output = BTreeSet::new();
+    let mut has_preference = false;
     for key in keys {
         if keeps_output && !config::has_default(file, key, "keep-output")? {
             open_to_kept_output.insert(key.to_string());
@@ -305,9 +331,10 @@ fn examine(
         }
         has_preference |= config::has_default(file, key, "prefer")?;
     }
+
     let conversions = stored_conversions(session, declarer)?;
     Ok(Findings {
-        store,
+        store: store_identity,
         is_lock_file,
         known: declare::stored_jobs(session, declarer)?,
         old_hosts: old_hosts(session)?,
@@ -342,6 +369,7 @@ fn takes_output(store: &mut dyn Store, key: &Key) -> bool {
         owner: Owner::generate(),
         token: Token(1),
     };
+
     // Without a table for the history, a store drops the output and reports no error.
     let has_table = store.known_keys(None, 1).is_ok();
     has_table && store.keep_output(&of_no_run, "").is_ok()
@@ -377,10 +405,9 @@ fn check_program(program: &str) -> Result<(), ConfigError> {
     let version = printed
         .as_deref()
         .and_then(|text| text.trim().strip_prefix("dblock "));
-    let numbers =
-        |version: &str| Vec::from_iter(version.split('.').map_while(|number| number.parse().ok()));
+
     let why = match version {
-        Some(version) if numbers(version) >= OLDEST.to_vec() => return Ok(()),
+        Some(version) if is_recent_enough(version) => return Ok(()),
         Some(version) => format!("the {program} that it finds is version {version}"),
         None => format!("it cannot start {program}"),
     };
@@ -389,25 +416,36 @@ fn check_program(program: &str) -> Result<(), ConfigError> {
     )))
 }
 
+fn is_recent_enough(version: &str) -> bool {
+    let numbers: Vec<u8> = version
+        .split('.')
+        .map_while(|number| number.parse().ok())
+        .collect();
+    numbers >= OLDEST.to_vec()
+}
+
 fn old_hosts(session: &mut Session) -> Result<Vec<String>, Error> {
     let recent = Query {
         limit: RUNS,
         ..Query::default()
     };
+
     let mut is_old_by_host = BTreeMap::new();
-    let is_old = |grant: &Grant| {
-        grant
-            .owner
-            .dblock_version()
-            .is_some_and(|version| version < OLDEST)
-    };
     // A store without a history has only the rows that runs leave behind.
     each_row(session, &RowFilter::default(), |row| {
-        is_old_by_host.insert(row.claimant.host, is_old(&row.grant));
+        is_old_by_host.insert(row.claimant.host, is_from_old_version(&row.grant));
     })?;
     for entry in session.optional(|store| store.history(&recent))? {
-        is_old_by_host.insert(entry.claimant.host, is_old(&entry.grant));
+        is_old_by_host.insert(entry.claimant.host, is_from_old_version(&entry.grant));
     }
+
     is_old_by_host.retain(|_, is_old| *is_old);
     Ok(is_old_by_host.into_keys().collect())
+}
+
+fn is_from_old_version(grant: &Grant) -> bool {
+    grant
+        .owner
+        .dblock_version()
+        .is_some_and(|version| version < OLDEST)
 }

@@ -44,12 +44,14 @@ pub(super) fn install(
             "--install reads and installs the crontab by itself; do not pipe anything into it";
         return Err(Error::new(ConfigError::Usage(why.to_owned())).context(UNCHANGED));
     }
+
     let target = file.map_or(Target::Own, Target::File);
     let mut outcome = None;
     let result = install_at(console, args, file, &mut outcome);
     if outcome.is_none() || file.is_some() {
         guard_against_pipe(console);
     }
+
     let outcome = outcome.unwrap_or_else(|| UNCHANGED.to_owned());
     print_outcome(console, target, &outcome, result.is_ok())?;
     result.context(outcome)?;
@@ -103,9 +105,11 @@ fn is_used_as_filter() -> bool {
 }
 
 fn is_pipe(stream: &impl AsFd) -> bool {
-    let file = stream.as_fd().try_clone_to_owned().map(File::from);
-    let metadata = file.and_then(|file| file.metadata());
-    metadata.is_ok_and(|metadata| metadata.file_type().is_fifo())
+    stream
+        .as_fd()
+        .try_clone_to_owned()
+        .and_then(|fd| File::from(fd).metadata())
+        .is_ok_and(|metadata| metadata.file_type().is_fifo())
 }
 
 /// Sets `outcome` as soon as the crontab has been replaced.
@@ -118,6 +122,7 @@ fn install_at(
     let target = file.map_or(Target::Own, Target::File);
     let old = target.read()?;
     target.check_rights()?;
+
     let input = Input::read(file, &old[..], &mut Vec::new())?;
     let mut machine = Machine::new(&args.store);
     machine.owner = input.spool_user(&machine);
@@ -125,6 +130,7 @@ fn install_at(
     let table = input
         .table(args, &machine)
         .map_err(|note| input.invalid(&note))?;
+
     let installer = Installer {
         args,
         stores: Stores {
@@ -142,6 +148,7 @@ fn install_at(
         machine: &machine,
         name: &name,
     };
+
     let plan = if args.undo {
         installer.unwrap_jobs()?
     } else {
@@ -151,17 +158,21 @@ fn install_at(
         let why = "there is no terminal to ask in; use --yes to take the proposals";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
+
     if plan.text != input.text {
         if !plan.is_confirmed {
             let unlocks_a_job = !args.undo && installer.table.has_job_to_unlock();
             installer.dialogue.confirm(unlocks_a_job)?;
         }
-        *outcome = Some(replace(target, &name, &old, &input.encode(&plan.text)?)?);
+        let new = input.encode(&plan.text)?;
+        *outcome = Some(replace(target, &name, &old, &new)?);
     }
+
     installer.dialogue.blank_line();
     if !args.undo {
-        let count = installer.declare(&plan);
-        let count = count.context("its jobs are not declared; run this again")?;
+        let count = installer
+            .declare(&plan)
+            .context("its jobs are not declared; run this again")?;
         installer.dialogue.say(&format!("jobs declared: {count}"));
     }
     for remark in &plan.remarks {
@@ -177,6 +188,7 @@ fn replace(target: Target<'_>, name: &str, old: &[u8], new: &[u8]) -> Result<Str
         let why = "somebody else has edited it in the meantime; run this again";
         return Err(ConfigError::Config(why.to_owned()));
     }
+
     let backup = back_up(name, old)?;
     target.replace(new)?;
     Ok(format!(

@@ -71,13 +71,15 @@ impl Replies<'_> {
         field: fn(&mut Conversion) -> &mut Option<T>,
         ask: impl FnOnce() -> Result<T, Error>,
     ) -> Result<T, Error> {
-        match self
-            .adopted
-            .and_then(|adopted| field(&mut adopted.clone()).take())
+        if let Some(adopted) = self.adopted
+            && let Some(answer) = field(&mut adopted.clone()).take()
         {
-            Some(answer) => Ok(answer),
-            None => Ok(field(&mut self.given).insert(ask()?).clone()),
+            return Ok(answer);
         }
+
+        let answer = ask()?;
+        *field(&mut self.given) = Some(answer.clone());
+        Ok(answer)
     }
 }
 
@@ -88,10 +90,11 @@ impl Installer<'_> {
         if let Some(warning) = self.table.warnings.first() {
             return Err(self.input.invalid(warning).into());
         }
+
         let program = program()?;
         let options = options(self.args, &program, Mode::Install { reruns: false })?;
-        let proposals = crontab::propose(&self.table, &options, self.machine);
-        let proposals = proposals.map_err(|note| self.input.invalid(&note))?;
+        let proposals = crontab::propose(&self.table, &options, self.machine)
+            .map_err(|note| self.input.invalid(&note))?;
 
         // Inspect the stores first, so that nobody answers questions for a crontab that cannot be
         // installed.
@@ -99,6 +102,7 @@ impl Installer<'_> {
         for store in &proposed.inspection.stores {
             self.dialogue.say(store);
         }
+
         let earlier = self.conversion_to_adopt(&proposed.inspection);
         if let Some(earlier) = earlier
             && self.dialogue.asks
@@ -108,17 +112,17 @@ impl Installer<'_> {
                 "this crontab has been converted on {host}, so dblock proposes the same"
             ));
             let plan = self.plan(proposals.clone(), options, &proposed, Some(earlier))?;
+
             let question = format!("Install it as on {host}?");
-            if self
-                .dialogue
-                .wants_to_install(&question, self.table.has_job_to_unlock())?
-            {
+            let unlocks_a_job = self.table.has_job_to_unlock();
+            if self.dialogue.wants_to_install(&question, unlocks_a_job)? {
                 return Ok(Plan {
                     is_confirmed: true,
                     ..plan
                 });
             }
         }
+
         if proposals.iter().any(|proposal| proposal.is_new) {
             self.dialogue.introduce();
         }
@@ -147,6 +151,7 @@ impl Installer<'_> {
              to answer anew, leave out --yes",
             earlier.host
         ));
+
         let placements = Conversion {
             one_host: earlier.one_host.clone(),
             every_host: earlier.every_host.clone(),
@@ -171,13 +176,14 @@ impl Installer<'_> {
     /// wants to be asked again.
     fn conversion_to_adopt<'s>(&self, inspection: &'s Inspection) -> Option<&'s Conversion> {
         let jobs = Some(self.table.checksum_of_jobs());
-        let fits = |conversion: &&Conversion| {
-            let is_asked_again = self.dialogue.asks && conversion.host == self.machine.name();
-            conversion.before == jobs && !is_asked_again
-        };
-
-        let fitting = inspection.conversions.values().filter(fits);
-        fitting.max_by_key(|conversion| conversion.at)
+        inspection
+            .conversions
+            .values()
+            .filter(|conversion| {
+                let is_asked_again = self.dialogue.asks && conversion.host == self.machine.name();
+                conversion.before == jobs && !is_asked_again
+            })
+            .max_by_key(|conversion| conversion.at)
     }
 
     /// Returns what to store about this host's conversion, if there is anything new.
@@ -189,6 +195,7 @@ impl Installer<'_> {
     ) -> Result<Option<Conversion>, Error> {
         let host = self.machine.name().to_owned();
         let after = self.read(text)?.checksum_of_jobs();
+
         let has_own_answers = self.dialogue.asks
             && replies.adopted.is_none()
             && replies.given != Conversion::default();
@@ -201,11 +208,15 @@ impl Installer<'_> {
                 ..replies.given
             }));
         }
+
         let is_outdated = inspection
             .conversions
             .get(&host)
-            .is_some_and(|it| it.after != after);
-        Ok(is_outdated.then(|| Conversion {
+            .is_some_and(|stored| stored.after != after);
+        if !is_outdated {
+            return Ok(None);
+        }
+        Ok(Some(Conversion {
             host,
             after,
             ..Conversion::default()
@@ -228,14 +239,11 @@ impl Installer<'_> {
         let (answers, settled) = self.settle_keys(&proposals, &options, proposed)?;
         let inspection = &settled.inspection;
 
-        let gets_lock =
-            |proposal: &&Proposal| proposal.is_new && proposal.placement == Placement::OneHost;
-        let new_lines = Vec::from_iter(
-            proposals
-                .iter()
-                .filter(gets_lock)
-                .map(|proposal| proposal.line),
-        );
+        let new_lines: Vec<usize> = proposals
+            .iter()
+            .filter(|proposal| proposal.is_new && proposal.placement == Placement::OneHost)
+            .map(|proposal| proposal.line)
+            .collect();
         if !new_lines.is_empty() {
             let reruns = replies.get(|it| &mut it.reruns, || self.dialogue.wants_reruns())?;
             options.mode = Mode::Install { reruns };
@@ -247,6 +255,7 @@ impl Installer<'_> {
             keep_output_lines,
             ..options
         };
+
         let draft = self.draft(&answers, &options)?;
         let converted = self.read(&draft.text)?;
         let additions = if self.dialogue.asks && !new_lines.is_empty() {
@@ -256,9 +265,29 @@ impl Installer<'_> {
             Vec::new()
         };
 
-        for change in crontab::changed_lines(&self.table, &converted) {
+        self.show_changes(&draft, &converted, &additions);
+        self.warn_of_mistakes(&draft, &proposals)?;
+
+        let text = converted.with(&additions);
+        let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
+        let abandoned = crontab::abandoned_keys(&self.table, &converted);
+        declare::add_abandoned(&mut remarks, &abandoned);
+        let undeclarable = crontab::undeclarable(&self.read(&text)?);
+        remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
+
+        Ok(Plan {
+            answers: self.record(replies, &text, inspection)?,
+            text,
+            remarks,
+            is_confirmed: false,
+        })
+    }
+
+    fn show_changes(&self, draft: &Draft, converted: &Table<'_>, additions: &[Addition]) {
+        for change in crontab::changed_lines(&self.table, converted) {
             self.dialogue.show_change(&change);
         }
+
         for line in &draft.annotated_skips {
             self.dialogue.blank_line();
             self.dialogue.say(&format!(
@@ -266,22 +295,10 @@ impl Installer<'_> {
                  lock off the next job once that entry is removed"
             ));
         }
-        for addition in &additions {
+
+        for addition in additions {
             self.dialogue.show_addition(addition);
         }
-        self.warn_of_mistakes(&draft, &proposals)?;
-        let text = converted.with(&additions);
-        let mut remarks = Vec::from_iter(inspection.remarks.iter().cloned());
-        let abandoned = crontab::abandoned_keys(&self.table, &converted);
-        declare::add_abandoned(&mut remarks, &abandoned);
-        let undeclarable = crontab::undeclarable(&self.read(&text)?);
-        remarks.extend(undeclarable.iter().map(|note| self.input.describe(note)));
-        Ok(Plan {
-            answers: self.record(replies, &text, inspection)?,
-            text,
-            remarks,
-            is_confirmed: false,
-        })
     }
 
     /// Shows the jobs that are not routine, and lets the user decide about them.
@@ -293,29 +310,36 @@ impl Installer<'_> {
         if self.dialogue.asks && replies.adopted.is_none() {
             plain_jobs::decide_together(self.dialogue, proposals)?;
         }
+
         let mut left_by_adoption = Vec::new();
         for proposal in proposals.iter_mut().filter(|proposal| !proposal.is_routine) {
             let job = proposal.checksum;
-            match replies.adopted.filter(|_| proposal.is_open) {
-                Some(adopted) if adopted.one_host.contains(&job) => proposal.answer(true),
-                Some(adopted) if adopted.every_host.contains(&job) => {
+            if proposal.is_open
+                && let Some(adopted) = replies.adopted
+            {
+                if adopted.one_host.contains(&job) {
+                    proposal.answer(true);
+                    continue;
+                }
+                if adopted.every_host.contains(&job) {
                     proposal.answer(false);
                     left_by_adoption.push(proposal.line);
+                    continue;
                 }
-                _ => {
-                    if !proposal.is_answered {
-                        self.dialogue.decide(proposal)?;
-                    }
-                    match (proposal.is_open, proposal.placement) {
-                        (false, _) => {}
-                        (true, Placement::OneHost) => replies.given.one_host.push(job),
-                        (true, Placement::EveryHost | Placement::Unchanged) => {
-                            replies.given.every_host.push(job)
-                        }
-                    }
+            }
+
+            if !proposal.is_answered {
+                self.dialogue.decide(proposal)?;
+            }
+            if proposal.is_open {
+                let given = &mut replies.given;
+                match proposal.placement {
+                    Placement::OneHost => given.one_host.push(job),
+                    Placement::EveryHost | Placement::Unchanged => given.every_host.push(job),
                 }
             }
         }
+
         match &left_by_adoption[..] {
             [] => {}
             [line] => self
@@ -341,6 +365,7 @@ impl Installer<'_> {
                 matches!(&job.every, Every::Calendar(calendar) if calendar.gaps().0 >= HOUR);
             inspection.may_get_long_ttl.contains(&index) && is_rare && !job.has_ttl
         })?;
+
         let is_wanted = !lines.is_empty()
             && replies.get(|it| &mut it.long_ttl, || self.dialogue.wants_long_ttl())?;
         Ok(if is_wanted { lines } else { Vec::new() })
@@ -358,6 +383,7 @@ impl Installer<'_> {
             let has_output = !job.is_dispatcher && !job.redirects_output;
             inspection.may_keep_output.contains(&index) && !job.keeps_output && has_output
         })?;
+
         let is_wanted = match replies.adopted {
             // Version 0.2.3 stored no answer. Treat that as "no", so that both hosts get the same
             // crontab.
@@ -382,6 +408,7 @@ impl Installer<'_> {
         if !self.dialogue.asks {
             return Ok(Vec::new());
         }
+
         let is_new = |line: &usize| new_lines.contains(&draft.original_line(*line));
         self.with_jobs(&draft.text, |jobs| {
             let mut lines = Vec::new();
@@ -397,17 +424,23 @@ impl Installer<'_> {
     /// Returns this host's earlier conversion, or else the latest conversion that shares a job with
     /// this crontab.
     fn related_conversion(&self, inspection: &Inspection, proposals: &[Proposal]) -> Conversion {
-        let own = inspection.conversions.get(self.machine.name());
-        let shares_job = |other: &&Conversion| {
-            proposals
-                .iter()
-                .any(|job| other.one_host.contains(&job.checksum))
-        };
-        let others = inspection.conversions.values().filter(shares_job);
-        let related = own
-            .filter(|_| self.table.has_locked_job())
-            .or(others.max_by_key(|it| it.at));
-        related.cloned().unwrap_or_default()
+        if let Some(own) = inspection.conversions.get(self.machine.name())
+            && self.table.has_locked_job()
+        {
+            return own.clone();
+        }
+
+        inspection
+            .conversions
+            .values()
+            .filter(|other| {
+                proposals
+                    .iter()
+                    .any(|job| other.one_host.contains(&job.checksum))
+            })
+            .max_by_key(|other| other.at)
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Offers the lines for a preferred host and for alerts. A user who has declined one is not
@@ -422,22 +455,29 @@ impl Installer<'_> {
         let mut additions = Vec::new();
         let own_name = self.machine.name();
         let is_further_job = self.table.has_locked_job();
+
         let has_declined = is_further_job && earlier.prefer.as_deref() == Some(DECLINED);
         if !has_declined
             && !inspection.has_preference
             && converted.line_to_prefer(own_name).is_some()
         {
-            let named = earlier.prefer.as_deref().filter(|host| *host != DECLINED);
-            let host = named.unwrap_or(own_name);
-            let ask = || {
-                let is_wanted = self.dialogue.wants_to_prefer(host)?;
-                Ok(if is_wanted { host } else { DECLINED }.to_owned())
+            let suggested = match earlier.prefer.as_deref() {
+                None | Some(DECLINED) => own_name,
+                Some(host) => host,
             };
-            let host = replies.get(|it| &mut it.prefer, ask)?;
-            additions.extend(converted.line_to_prefer(&host).filter(|_| host != DECLINED));
+            let host = replies.get(|it| &mut it.prefer, || self.ask_to_prefer(suggested))?;
+            if host != DECLINED
+                && let Some(line) = converted.line_to_prefer(&host)
+            {
+                additions.push(line);
+            }
         }
+
         let has_declined_alerts = is_further_job && earlier.alert == Some(false);
-        match converted.line_to_alert().filter(|_| !has_declined_alerts) {
+        if has_declined_alerts {
+            return Ok(additions);
+        }
+        match converted.line_to_alert() {
             Some(AlertOffer::Line(line)) => {
                 let ask = || self.dialogue.wants_alerts(machine::can_send_mail());
                 if replies.get(|it| &mut it.alert, ask)? {
@@ -450,6 +490,15 @@ impl Installer<'_> {
         Ok(additions)
     }
 
+    /// Returns the answer as it is stored: the host, or [`DECLINED`].
+    fn ask_to_prefer(&self, host: &str) -> Result<String, Error> {
+        if self.dialogue.wants_to_prefer(host)? {
+            Ok(host.to_owned())
+        } else {
+            Ok(DECLINED.to_owned())
+        }
+    }
+
     /// Asks about the keys that are in doubt. Returns the answers, and the crontab that has them.
     fn settle_keys(
         &self,
@@ -459,14 +508,17 @@ impl Installer<'_> {
     ) -> Result<(Answers, Candidate), Error> {
         let mut answers = Answers::from_proposals(proposals);
         let placed = self.candidate(&answers, options, Some(proposed))?;
+
         let Candidate { draft, inspection } = &placed;
         self.with_jobs(&draft.text, |jobs| {
             for (index, key_doubt) in &inspection.key_doubts {
                 let job = &jobs[*index];
                 let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
-                let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
-                let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
-                if let Some(key) = self.settle(key_doubt, job, &of_job)? {
+                let job_proposals: Vec<_> = proposals
+                    .iter()
+                    .filter(|proposal| lines.contains(&proposal.line))
+                    .collect();
+                if let Some(key) = self.settle(key_doubt, job, &job_proposals)? {
                     for line in lines {
                         answers.set_key(line, &key);
                     }
@@ -474,6 +526,7 @@ impl Installer<'_> {
             }
             Ok(())
         })?;
+
         // Inspect again: after a change of key, the old key may have no line left.
         let settled = self.candidate(&answers, options, Some(&placed))?;
         Ok((answers, settled))
@@ -492,6 +545,7 @@ impl Installer<'_> {
         if is_answered && !is_clash {
             return Ok(None);
         }
+
         let own_key = job.key.to_string();
         let other_key = declare::other_key(key_doubt, &job.key, self.name);
         // With separate keys no run is skipped, whether or not the jobs are the same. But keep a key
@@ -499,6 +553,7 @@ impl Installer<'_> {
         let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
         let can_change_key = !is_answered && job.is_converted;
         let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
+
         let mut clauses = vec![declare::finding(key_doubt, &job.key)];
         if !is_open {
             clauses.push(declare::remedy(key_doubt, job, self.name));
@@ -514,6 +569,7 @@ impl Installer<'_> {
         if !is_open {
             return Ok(None);
         }
+
         let same_first = "  Is it the same job, or another one?";
         let key = match key_doubt {
             // No default: a user who presses Enter out of habit would get a job that runs twice.
@@ -544,6 +600,7 @@ impl Installer<'_> {
                 draft.original_line(line)
             }));
         }
+
         if !notes.is_empty() {
             self.dialogue.blank_line();
         }
@@ -574,12 +631,16 @@ impl Installer<'_> {
         for note in &edit.notes {
             self.dialogue.say(&self.input.describe(note));
         }
-        let remark = "the store still expects these jobs; once no host runs one under its key, \
-                      'dblock retire KEY' ends that";
-        let remark = (edit.text != self.input.text).then(|| remark.to_owned());
+
+        let mut remarks = Vec::new();
+        if edit.text != self.input.text {
+            let remark = "the store still expects these jobs; once no host runs one under its key, \
+                          'dblock retire KEY' ends that";
+            remarks.push(remark.to_owned());
+        }
         Ok(Plan {
             text: edit.text,
-            remarks: Vec::from_iter(remark),
+            remarks,
             ..Plan::default()
         })
     }
@@ -607,13 +668,14 @@ impl Installer<'_> {
     }
 
     fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {
-        let draft = answers.apply(&self.table, options, self.machine);
-        draft.map_err(|note| self.input.invalid(&note))
+        answers
+            .apply(&self.table, options, self.machine)
+            .map_err(|note| self.input.invalid(&note))
     }
 
     fn read<'text>(&self, text: &'text str) -> Result<Table<'text>, ConfigError> {
-        let table = Table::read(text, Some(self.table.format), self.machine);
-        table.map_err(|note| self.input.invalid(&note))
+        Table::read(text, Some(self.table.format), self.machine)
+            .map_err(|note| self.input.invalid(&note))
     }
 
     /// Calls `task` with the scheduled jobs of a converted text.
@@ -623,6 +685,7 @@ impl Installer<'_> {
         task: impl FnOnce(&[ExpectedJob<'_>]) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let table = self.read(text)?;
-        task(&crontab::expected(&table).map_err(|note| self.input.invalid(&note))?)
+        let jobs = crontab::expected(&table).map_err(|note| self.input.invalid(&note))?;
+        task(&jobs)
     }
 }

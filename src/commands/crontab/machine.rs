@@ -6,11 +6,11 @@ use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::unistd::{User, geteuid, getgrouplist};
+use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::config::{self, ConfigError, Sources};
-use crate::crontab::{self, Advice, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
+use crate::crontab::{self, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
 use crate::job::child;
 use crate::store::{self, Requirement};
 
@@ -65,24 +65,23 @@ impl Machine {
         if !text.contains("dblock") {
             return Vec::new();
         }
+
         let format = if has_busybox() {
             Format::Busybox
         } else {
             Format::User
         };
-        match Table::read(&text, Some(format), self) {
-            Ok(table) => {
-                let mut notes =
-                    [crontab::check(&table, self), crontab::review(&table, self)].concat();
-                notes.extend(
-                    crontab::advice(&table, self)
-                        .iter()
-                        .map(Advice::in_one_line),
-                );
-                notes
-            }
-            Err(problem) => vec![problem],
+        let table = match Table::read(&text, Some(format), self) {
+            Ok(table) => table,
+            Err(problem) => return vec![problem],
+        };
+
+        let mut notes = crontab::check(&table, self);
+        notes.extend(crontab::review(&table, self));
+        for advice in crontab::advice(&table, self) {
+            notes.push(advice.in_one_line());
         }
+        notes
     }
 
     /// Returns the account of a line's user, if this machine has it.
@@ -91,12 +90,14 @@ impl Machine {
             Some(name) => Some(User::from_name(name).ok().flatten()?),
             None => User::from_uid(geteuid()).ok().flatten(),
         };
+
         // Use the caller's HOME, unless sudo has kept another user's HOME.
         let is_caller = user.as_ref().is_none_or(|user| user.uid == geteuid());
         let home = match std::env::home_dir() {
             Some(home) if is_caller && belongs_to_caller(&home) => home,
             _ => user.as_ref()?.dir.clone(),
         };
+
         let name = match &user {
             Some(user) => user.name.clone(),
             None => geteuid().to_string(),
@@ -114,9 +115,10 @@ impl Machine {
         {
             return Some(program);
         }
+
         // Cron starts a job in its user's home, so a relative path begins there too.
-        let mut homes = ["~/", "$HOME/", "${HOME}/"].into_iter();
-        let in_home = homes
+        let in_home = ["~/", "$HOME/", "${HOME}/"]
+            .into_iter()
             .find_map(|home| file.strip_prefix(home))
             .unwrap_or(file);
         Some(self.account(user)?.home.join(in_home))
@@ -143,11 +145,10 @@ fn is_program(file: &Path) -> bool {
 }
 
 fn search_path(program: &str, path: &str) -> Option<PathBuf> {
-    let directories = path
-        .split(':')
-        .filter(|directory| directory.starts_with('/'));
-    let mut files = directories.map(|directory| Path::new(directory).join(program));
-    files.find(|file| is_program(file))
+    path.split(':')
+        .filter(|directory| directory.starts_with('/'))
+        .map(|directory| Path::new(directory).join(program))
+        .find(|file| is_program(file))
 }
 
 impl NameLookup for Machine {
@@ -170,8 +171,10 @@ impl CronHost for Machine {
     }
 
     fn is_dash(&self, shell: &str, path: &str) -> bool {
-        let file = self.locate_script(shell, None, path);
-        file.is_some_and(|file| fs::canonicalize(file).is_ok_and(|real| real.ends_with("dash")))
+        let Some(file) = self.locate_script(shell, None, path) else {
+            return false;
+        };
+        fs::canonicalize(file).is_ok_and(|real| real.ends_with("dash"))
     }
 
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String> {
@@ -180,9 +183,11 @@ impl CronHost for Machine {
         if !fs::metadata(&file).ok()?.is_file() {
             return None;
         }
+
         let mut bytes = Vec::new();
         let mut beginning = File::open(file).ok()?.take(SCRIPT_MAX);
         beginning.read_to_end(&mut bytes).ok()?;
+
         let is_text = !bytes.is_empty() && !bytes.contains(&0);
         is_text.then(|| String::from_utf8_lossy(&bytes).into_owned())
     }
@@ -192,21 +197,25 @@ impl CronHost for Machine {
         let Some(account) = self.account(launch.user).or_else(|| self.account(None)) else {
             return StoreSetting::Unknown;
         };
+
         let variables = account.variables(launch.settings());
-        match Sources::with_variables(&launch.store, variables).settings() {
-            Ok(Some(settings)) => {
-                let needs = Vec::from_iter(launch.ttl.map(|ttl| ("--ttl", Requirement::Ttl(ttl))));
-                match store::refusal(&*settings.endpoint, &needs) {
-                    Some(why) => StoreSetting::Refused(why),
-                    None => StoreSetting::Found {
-                        hidden: config::credential_variables(Some(&settings)),
-                        has_password_command: settings.password_command.is_some(),
-                    },
-                }
-            }
-            Ok(None) => StoreSetting::Missing,
-            Err(ConfigError::Usage(why)) => StoreSetting::Refused(why),
-            Err(ConfigError::Config(_)) => StoreSetting::Unknown,
+        let settings = match Sources::with_variables(&launch.store, variables).settings() {
+            Ok(Some(settings)) => settings,
+            Ok(None) => return StoreSetting::Missing,
+            Err(ConfigError::Usage(why)) => return StoreSetting::Refused(why),
+            Err(ConfigError::Config(_)) => return StoreSetting::Unknown,
+        };
+
+        let mut needs = Vec::new();
+        if let Some(ttl) = launch.ttl {
+            needs.push(("--ttl", Requirement::Ttl(ttl)));
+        }
+        match store::refusal(&*settings.endpoint, &needs) {
+            Some(why) => StoreSetting::Refused(why),
+            None => StoreSetting::Found {
+                hidden: config::credential_variables(Some(&settings)),
+                has_password_command: settings.password_command.is_some(),
+            },
         }
     }
 
@@ -226,12 +235,17 @@ impl CronHost for Machine {
         config_file: Option<&str>,
     ) -> Option<String> {
         let user = self.account(user)?.user?;
+
         let mut store = self.store.clone();
-        store.config = config_file.map(PathBuf::from).or(store.config);
-        let path = password_file
-            .map(PathBuf::from)
-            .or_else(|| Sources::new(&store).password_file())?;
-        let path = user.dir.join(path.strip_prefix("~").unwrap_or(&path));
+        if let Some(file) = config_file {
+            store.config = Some(PathBuf::from(file));
+        }
+        let given = match password_file {
+            Some(file) => PathBuf::from(file),
+            None => Sources::new(&store).password_file()?,
+        };
+        let path = user.dir.join(given.strip_prefix("~").unwrap_or(&given));
+
         let name = &user.name;
         let shown = path.display();
         match fs::canonicalize(&path) {
@@ -249,20 +263,27 @@ fn can_read(user: &User, path: &Path) -> bool {
     if user.uid.is_root() {
         return true;
     }
+
     let name = CString::new(&*user.name).unwrap_or_default();
     let groups = getgrouplist(&name, user.gid).unwrap_or_default();
-    let allows = |path: &Path, bit: u32| {
-        fs::metadata(path).is_ok_and(|metadata| {
-            let shift = if metadata.uid() == user.uid.as_raw() {
-                6
-            } else if groups.iter().any(|group| group.as_raw() == metadata.gid()) {
-                3
-            } else {
-                0
-            };
-            metadata.mode() & (bit << shift) != 0
-        })
-    };
+
     let mut directories = path.ancestors().skip(1);
-    allows(path, READ) && directories.all(|directory| allows(directory, ENTER))
+    has_permission(user, &groups, path, READ)
+        && directories.all(|directory| has_permission(user, &groups, directory, ENTER))
+}
+
+/// Tests `bit` in the part of the file's mode that applies to the user: owner, group or others.
+fn has_permission(user: &User, groups: &[Gid], path: &Path, bit: u32) -> bool {
+    let Ok(metadata) = fs::metadata(path) else {
+        return false;
+    };
+
+    let shift = if metadata.uid() == user.uid.as_raw() {
+        6
+    } else if groups.iter().any(|group| group.as_raw() == metadata.gid()) {
+        3
+    } else {
+        0
+    };
+    metadata.mode() & (bit << shift) != 0
 }

@@ -21,11 +21,13 @@ pub(super) fn options<'a>(
     program: &'a str,
     mode: Mode,
 ) -> Result<ConvertOptions<'a>, ConfigError> {
-    let url = args.store.url.as_ref();
-    if url.is_some_and(|url| masking::has_password(&url.to_string_lossy())) {
+    if let Some(url) = &args.store.url
+        && masking::has_password(&url.to_string_lossy())
+    {
         let why = "every user can see a password in a line's --url; use password-file";
         return Err(ConfigError::Usage(why.to_owned()));
     }
+
     Ok(ConvertOptions {
         prefix: args.prefix.as_deref().unwrap_or_default(),
         program,

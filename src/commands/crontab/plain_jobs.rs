@@ -13,15 +13,18 @@ pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) ->
     if count < 2 {
         return Ok(());
     }
+
     dialogue.blank_line();
     dialogue.say("nothing in these lines ties them to their host");
     for (number, proposal) in (1..).zip(&plain) {
         output::list_item(number, &masking::without_passwords(&proposal.text));
     }
+
     dialogue.say("if some of them have to run on every host, answer with their numbers");
     let question = "Run them on one host, or on every host? [ONE/every] ";
     let help = format!("  Type one, every, or numbers from 1 to {count}, such as 1 2: ");
     let exceptions = Dialogue::read_answer(question, &help, |answer| exceptions(answer, count))?;
+
     for (number, proposal) in (1..).zip(plain) {
         proposal.answer(!exceptions.contains(&number));
     }
@@ -36,6 +39,7 @@ fn exceptions(answer: &str, count: usize) -> Option<Vec<usize>> {
     if "every".starts_with(answer) {
         return Some(Vec::from_iter(1..=count));
     }
+
     let number = |text: &str| text.parse().ok().filter(|it| (1..=count).contains(it));
     let mut numbers = Vec::new();
     for word in answer.replace(',', " ").split_whitespace() {

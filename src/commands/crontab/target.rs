@@ -43,14 +43,10 @@ impl Target<'_> {
         let Self::File(path) = self else {
             return Ok(());
         };
-        let may_replace = |path: PathBuf| {
-            let may_keep_owner = belongs_to_caller(&path) || geteuid().is_root();
-            let directory = path.parent().unwrap_or(&path);
-            may_keep_owner && access(directory, AccessFlags::W_OK).is_ok()
-        };
-        if fs::canonicalize(path).is_ok_and(may_replace) {
+        if fs::canonicalize(path).is_ok_and(|real| may_replace(&real)) {
             return Ok(());
         }
+
         Err(ConfigError::Config(format!(
             "you cannot replace {}; that takes its owner or root, and a directory that can be written",
             path.display()
@@ -67,17 +63,24 @@ impl Target<'_> {
 
     /// Replaces the crontab atomically. After an error, the crontab is unchanged.
     pub(super) fn replace(self, text: &[u8]) -> Result<(), ConfigError> {
-        let cannot = |what: String, error| ConfigError::Config(format!("cannot {what}: {error}"));
         match self {
             Self::Own => {
                 // Not a pipe: if dblock died while it wrote to one, half a crontab would be installed.
-                let file = in_memory(text).map_err(|error| cannot("make a file".into(), error))?;
+                let file = in_memory(text)
+                    .map_err(|error| ConfigError::Config(format!("cannot make a file: {error}")))?;
                 crontab("-", file.into()).map(drop)
             }
-            Self::File(path) => replace_file(path, text)
-                .map_err(|error| cannot(format!("replace {}", path.display()), error)),
+            Self::File(path) => replace_file(path, text).map_err(|error| {
+                ConfigError::Config(format!("cannot replace {}: {error}", path.display()))
+            }),
         }
     }
+}
+
+fn may_replace(path: &Path) -> bool {
+    let may_keep_owner = belongs_to_caller(path) || geteuid().is_root();
+    let directory = path.parent().unwrap_or(path);
+    may_keep_owner && access(directory, AccessFlags::W_OK).is_ok()
 }
 
 fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
@@ -89,8 +92,9 @@ fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
     if output.status.success() {
         return Ok(output.stdout);
     }
-    let message = String::from_utf8_lossy(&output.stderr);
-    let message = Vec::from_iter(message.split_whitespace()).join(" ");
+
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let message = Vec::from_iter(stderr.split_whitespace()).join(" ");
     let why = if message.is_empty() {
         output.status.to_string()
     } else {
@@ -124,11 +128,13 @@ fn in_memory(text: &[u8]) -> io::Result<File> {
 fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
     let path = fs::canonicalize(given)?;
     let old = fs::metadata(&path)?;
+
     // Cron ignores names of this form, in case the temporary file is left behind.
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     name.push(format!(".dblock-{}~", uuid::Uuid::new_v4().simple()));
     let temporary = path.with_file_name(name);
+
     let file = write_private(&temporary, text)?;
     fchown(&file, Some(old.uid()), Some(old.gid()))
         .and_then(|()| copy_attributes(&File::open(&path)?, &file))
@@ -137,12 +143,14 @@ fn replace_file(given: &Path, text: &[u8]) -> io::Result<()> {
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, &path))
         .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
+
     if given.is_symlink() {
         // Cron watches the link's directory, which the rename did not change. So touch both.
         let link = std::path::absolute(given)?;
         touch(&link, UtimensatFlags::NoFollowSymlink);
-        link.parent()
-            .inspect(|directory| touch(directory, UtimensatFlags::FollowSymlink));
+        if let Some(directory) = link.parent() {
+            touch(directory, UtimensatFlags::FollowSymlink);
+        }
     }
     Ok(())
 }
@@ -163,6 +171,7 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
     let time = clock::local_time().strftime("%Y%m%d-%H%M%S").to_string();
     let name = name.trim_start_matches('/');
     let file_name = format!("crontab-{name}-{time}");
+
     let mut failures = Vec::new();
     for directory in config::state_directories() {
         match save_in(&directory, &file_name, text) {
@@ -170,6 +179,7 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
             Err(error) => failures.push(format!("{}: {error}", directory.display())),
         }
     }
+
     let failures = failures.join(", nor in ");
     Err(ConfigError::Config(format!(
         "cannot save a backup in {failures}"
@@ -180,19 +190,29 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
 pub(super) fn keep_copy_of_own() -> Option<PathBuf> {
     let text = Target::Own.read().ok().filter(|text| !text.is_empty())?;
     let name = config::claimant(&[], None).user;
-    let prefix = format!("crontab-{name}-");
-    let directories = config::state_directories().into_iter();
-    let mut files = directories.flat_map(fs::read_dir).flatten().flatten();
-    let is_copy = |file: fs::DirEntry| {
-        file.file_name().to_string_lossy().starts_with(&prefix)
-            && belongs_to_caller(&file.path())
-            && read_file(&file.path()).is_ok_and(|copy| copy == text)
-    };
-    if files.any(is_copy) {
-        None
-    } else {
-        back_up(&name, &text).ok()
+    if has_backup(&name, &text) {
+        return None;
     }
+    back_up(&name, &text).ok()
+}
+
+/// Returns whether the caller owns a backup of the crontab `name` with exactly this text.
+fn has_backup(name: &str, text: &[u8]) -> bool {
+    let prefix = format!("crontab-{name}-");
+    for directory in config::state_directories() {
+        let Ok(files) = fs::read_dir(directory) else {
+            continue;
+        };
+        for file in files.flatten() {
+            if file.file_name().to_string_lossy().starts_with(&prefix)
+                && belongs_to_caller(&file.path())
+                && read_file(&file.path()).is_ok_and(|copy| copy == text)
+            {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 /// Saves a text in a new file. Appends a number to the name if that name is taken.
@@ -201,6 +221,7 @@ fn save_in(directory: &Path, name: &str, text: &[u8]) -> io::Result<PathBuf> {
         .recursive(true)
         .mode(0o700)
         .create(directory)?;
+
     let mut path = directory.join(name);
     let mut number = 1;
     loop {
@@ -216,12 +237,12 @@ fn save_in(directory: &Path, name: &str, text: &[u8]) -> io::Result<PathBuf> {
 
 /// Creates a file that only its owner can read, since a crontab may have passwords in it.
 fn write_private(path: &Path, text: &[u8]) -> io::Result<File> {
-    let mut options = File::options();
-    let mut file = options
+    let mut file = File::options()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(path)?;
+
     file.write_all(text)
         .and_then(|()| file.sync_all())
         .inspect_err(|_| drop(fs::remove_file(path)))?;
