@@ -49,11 +49,17 @@ pub(crate) enum StoreSetting {
 /// Returns the crontab's password variable that dblock would use itself and withhold from the job.
 /// If the store's settings are unknown, every password variable counts as withheld.
 pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn CronHost) -> Option<&'a str> {
-    let is_withheld = |name: &&str| match host.store(launch) {
-        StoreSetting::Found { hidden, .. } => hidden.contains(name),
+    launch
+        .passwords()
+        .into_iter()
+        .find(|name| is_withheld(name, launch, host))
+}
+
+fn is_withheld(variable: &str, launch: &Launch<'_>, host: &dyn CronHost) -> bool {
+    match host.store(launch) {
+        StoreSetting::Found { hidden, .. } => hidden.contains(&variable),
         StoreSetting::Missing | StoreSetting::Refused(_) | StoreSetting::Unknown => true,
-    };
-    launch.passwords().into_iter().find(is_withheld)
+    }
 }
 
 /// Why a command of plain words needs its shell all the same.
@@ -91,13 +97,12 @@ pub(super) fn need_of_shell(
     program: &str,
     host: &dyn CronHost,
 ) -> Option<NeedOfShell> {
-    let read = |file| host.read_script(file, job.user, job.path());
     // A shell interprets a script without a `#!` line itself. Without the shell, glibc falls back
     // on /bin/sh, and musl has no fallback.
     let has_fallback = cfg!(target_env = "gnu");
     let falls_back_on_same_shell = has_fallback && job.shell() == DEFAULT_SHELL;
     if !falls_back_on_same_shell
-        && let Some(text) = read(program)
+        && let Some(text) = host.read_script(program, job.user, job.path())
         && !text.starts_with("#!")
     {
         return Some(NeedOfShell {
@@ -105,16 +110,20 @@ pub(super) fn need_of_shell(
             is_certain: !has_fallback || BASHISMS.iter().any(|form| text.contains(form)),
         });
     }
-    let bash_env = read(job.variable("BASH_ENV")?)?;
-    let is_function = bash_env.lines().any(|line| defines_function(line, program));
-    is_function.then_some(NeedOfShell {
-        what: "a function of BASH_ENV",
-        is_certain: true,
-    })
+
+    let bash_env = host.read_script(job.variable("BASH_ENV")?, job.user, job.path())?;
+    if bash_env.lines().any(|line| defines_function(line, program)) {
+        return Some(NeedOfShell {
+            what: "a function of BASH_ENV",
+            is_certain: true,
+        });
+    }
+    None
 }
 
 fn defines_function(line: &str, name: &str) -> bool {
-    let definition = line.trim_start().trim_start_matches("function ");
-    let after_name = definition.strip_prefix(name);
-    after_name.is_some_and(|rest| rest.trim_start().starts_with(['(', '{']))
+    line.trim_start()
+        .trim_start_matches("function ")
+        .strip_prefix(name)
+        .is_some_and(|rest| rest.trim_start().starts_with(['(', '{']))
 }

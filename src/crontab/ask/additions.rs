@@ -32,14 +32,18 @@ impl Table<'_> {
     /// Returns the line that makes all jobs prefer a host, unless the crontab has a preference or its
     /// cron would not pass the variable on.
     pub(crate) fn line_to_prefer(&self, host: &str) -> Option<Addition> {
-        let has_preference = |(job, locked): (&JobLine<'_>, Locked<'_>)| {
-            job.variables.get(PREFER).is_some() || locked.option("prefer").is_some()
-        };
-        let is_needless =
-            self.format == Format::Busybox || self.scheduled_lines().any(has_preference);
-        (!is_needless).then(|| Addition {
+        if self.format == Format::Busybox || self.has_preference() {
+            return None;
+        }
+        Some(Addition {
             text: format!("{PREFER}={host}"),
             after: 0,
+        })
+    }
+
+    fn has_preference(&self) -> bool {
+        self.scheduled_lines().any(|(job, locked)| {
+            job.variables.get(PREFER).is_some() || locked.option("prefer").is_some()
         })
     }
 
@@ -49,6 +53,7 @@ impl Table<'_> {
         if self.jobs.iter().any(mentions_alert) {
             return None;
         }
+
         let (job, locked) = self
             .scheduled_lines()
             .filter(|(job, _)| job.marker.is_none())
@@ -56,11 +61,17 @@ impl Table<'_> {
         if let Some(why) = mailto_without_recipient(job) {
             return Some(AlertOffer::WouldReachNobody { why });
         }
+
         let mut words = vec!["*/5 * * * *".to_owned()];
-        words.extend(job.user.map(str::to_owned));
-        words.extend([job.written(locked.program), "alert"].map(str::to_owned));
-        let of_store = locked.options.iter().filter(|option| option.is_connection);
-        words.extend(of_store.map(|option| option.alone(job.command)));
+        if let Some(user) = job.user {
+            words.push(user.to_owned());
+        }
+        words.push(job.written(locked.program).to_owned());
+        words.push("alert".to_owned());
+        for option in locked.options.iter().filter(|option| option.is_connection) {
+            words.push(option.alone(job.command));
+        }
+
         Some(AlertOffer::Line(Addition {
             text: words.join(" "),
             after: job.line,
@@ -69,23 +80,29 @@ impl Table<'_> {
 
     /// Returns the text with these lines added.
     pub(crate) fn with(&self, additions: &[Addition]) -> String {
-        let added_after = |count: usize| {
-            let here = additions
-                .iter()
-                .filter(move |addition| addition.after == count);
-            here.flat_map(|addition| [&*addition.text, "\n"])
-        };
-        let lines = (1..)
-            .zip(&self.lines)
-            .flat_map(|(count, line)| [*line].into_iter().chain(added_after(count)));
-        added_after(0).chain(lines).collect()
+        let mut text = String::new();
+        push_additions(&mut text, additions, 0);
+        for (number, line) in (1..).zip(&self.lines) {
+            text.push_str(line);
+            push_additions(&mut text, additions, number);
+        }
+        text
     }
 
     fn scheduled_lines(&self) -> impl Iterator<Item = (&JobLine<'_>, Locked<'_>)> {
-        let locked = self
-            .jobs
+        self.jobs
             .iter()
-            .filter_map(|job| Some((job, Locked::of(job)?)));
-        locked.filter(|(_, locked)| locked.option("every").is_some())
+            .filter_map(|job| Some((job, Locked::of(job)?)))
+            .filter(|(_, locked)| locked.option("every").is_some())
+    }
+}
+
+/// Appends the additions that go below line `after`. Those for line 0 go at the top of the crontab.
+fn push_additions(text: &mut String, additions: &[Addition], after: usize) {
+    for addition in additions {
+        if addition.after == after {
+            text.push_str(&addition.text);
+            text.push('\n');
+        }
     }
 }

@@ -70,11 +70,9 @@ impl Answers {
     ) -> Result<Draft, LineNote> {
         let mut draft = self.write_into(table);
         let edit = Table::read(&draft.text, Some(table.format), host)
-            .and_then(|commented| convert(&commented, options, host));
-        match edit {
-            Ok(edit) => draft.text = edit.text,
-            Err(note) => return Err(LineNote::new(draft.original_line(note.line), note.text)),
-        }
+            .and_then(|commented| convert(&commented, options, host))
+            .map_err(|note| LineNote::new(draft.original_line(note.line), note.text))?;
+        draft.text = edit.text;
         Ok(draft)
     }
 
@@ -88,7 +86,9 @@ impl Answers {
             // This comment is written first, so that a new skip comes to stand above it.
             let marker_below_skip = match (job.skip_owner, answer) {
                 (SkipOwner::Unnamed { marker_line }, _) => {
-                    annotated_skips.extend(job.directive_line);
+                    if let Some(line) = job.directive_line {
+                        annotated_skips.push(line);
+                    }
                     Some(marker_line)
                 }
                 (_, Some(JobAnswer::Skip)) => job.marker.map(|marker| marker.line),
@@ -109,12 +109,14 @@ impl Answers {
                 new_lines.push(line + new_lines.len());
             }
         }
+
         // Debian's cron refuses a crontab without a last line end.
         if let Some(last) = lines.last_mut()
             && !last.ends_with('\n')
         {
             last.push('\n');
         }
+
         Draft {
             text: lines.concat(),
             new_lines,

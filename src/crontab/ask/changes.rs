@@ -16,8 +16,9 @@ pub(crate) struct ChangedLine {
 
 /// Returns the jobs whose lines differ. A conversion neither adds nor removes a job.
 pub(crate) fn changed_lines(old: &Table<'_>, new: &Table<'_>) -> Vec<ChangedLine> {
-    let pairs = old.jobs.iter().zip(&new.jobs);
-    pairs
+    old.jobs
+        .iter()
+        .zip(&new.jobs)
         .filter(|(old, new)| old.command != new.command)
         .map(|(old, new)| ChangedLine {
             line: old.line,

@@ -77,6 +77,7 @@ pub(crate) fn propose(
     let mut keys = Keys::of(table);
     let mut reviews = doubtful_conversions(table, host);
     let was_converted = table.has_locked_job();
+
     let mut proposals = Vec::new();
     for job in &table.jobs {
         let review = reviews.remove(&job.line);
@@ -85,25 +86,22 @@ pub(crate) fn propose(
             Some(locked) => locked.yields_to_skip_in_install(job),
             None => job.is_skipped(),
         };
+
         let proposal = if skip_applies {
-            routine(
-                settled(job, Placement::EveryHost, "its comment says so"),
-                true,
-            )
-        } else if let Some((locked, review)) = locked.zip(review) {
+            routine(job, Placement::EveryHost, "its comment says so")
+        } else if let Some(locked) = locked
+            && let Some(review) = review
+        {
             for_converted_job(job, &locked, review)
         } else if mentions_dblock(job) {
-            routine(
-                settled(job, Placement::Unchanged, "it already has dblock in it"),
-                true,
-            )
+            routine(job, Placement::Unchanged, "it already has dblock in it")
         } else if let Some(times) = times_of(job)? {
             for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
         } else {
-            routine(
-                settled(job, Placement::EveryHost, "it has no due times"),
-                was_converted,
-            )
+            Proposal {
+                is_routine: was_converted,
+                ..settled(job, Placement::EveryHost, "it has no due times")
+            }
         };
         proposals.push(proposal);
     }
@@ -156,18 +154,20 @@ fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     }
 }
 
-fn routine(proposal: Proposal, is_routine: bool) -> Proposal {
+/// Returns a proposal that leaves nothing to ask, and is not shown to the user.
+fn routine(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     Proposal {
-        is_routine,
-        ..proposal
+        is_routine: true,
+        ..settled(job, placement, reason)
     }
 }
 
 impl Table<'_> {
     /// Returns whether a comment makes `--install` take the lock off a job.
     pub(crate) fn has_job_to_unlock(&self) -> bool {
-        let loses_lock = |job| Locked::of(job).is_some_and(|it| it.yields_to_skip_in_install(job));
-        self.jobs.iter().any(loses_lock)
+        self.jobs
+            .iter()
+            .any(|job| Locked::of(job).is_some_and(|locked| locked.yields_to_skip_in_install(job)))
     }
 
     /// Returns a checksum of the jobs, and of the comments that tell dblock what to do with them.
@@ -228,6 +228,7 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
             ..settled(job, Placement::OneHost, "its comment says so")
         });
     }
+
     let doubts = doubts(job, wrapper.host);
     let mut proposal = Proposal {
         is_new: true,
@@ -238,6 +239,7 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         line_instead: remedies::line_instead(&doubts, wrapper),
         ..settled(job, Placement::OneHost, NO_DOUBT)
     };
+
     if let Some(&gravest) = doubts.first() {
         proposal.placement = remedies::placement(gravest);
         proposal.reasons = reasons(gravest, &doubts);
@@ -255,6 +257,7 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
             });
         }
     }
+
     let leads_to_lock = proposal.placement == Placement::OneHost || proposal.line_instead.is_some();
     if leads_to_lock && let Some(check) = host_check(&job.tokens) {
         if doubts.is_empty() {
@@ -267,6 +270,7 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         // In front, because the last reason may introduce the line to write instead.
         proposal.reasons.splice(..0, warning);
     }
+
     if let Some(former) = former {
         proposal.reasons.insert(0, remedies::of_new_key(&former));
     }
@@ -279,10 +283,10 @@ fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
     match remedies::placement(gravest) {
         Placement::EveryHost => descriptions.collect(),
         Placement::Unchanged => descriptions.chain([remedies::remedy(gravest)]).collect(),
-        Placement::OneHost => {
-            let with_remedy = |doubt: &Doubt| [doubt.to_string(), remedies::remedy(*doubt)];
-            doubts.iter().flat_map(with_remedy).collect()
-        }
+        Placement::OneHost => doubts
+            .iter()
+            .flat_map(|doubt| [doubt.to_string(), remedies::remedy(*doubt)])
+            .collect(),
     }
 }
 

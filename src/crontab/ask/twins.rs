@@ -54,6 +54,7 @@ impl<'a> StoredJobs<'a> {
                     .push(job);
             }
         }
+
         Self {
             crontab,
             has_jobs: !jobs.is_empty(),
@@ -68,22 +69,34 @@ impl<'a> StoredJobs<'a> {
         if declarer.is_some_and(|crontab| crontab != self.crontab) {
             return Some(KeyDoubt::Taken);
         }
+
         if !looks_generated(key) {
             return None;
         }
-        let mut namesakes = self.by_name.get(without_checksum(key))?.iter();
-        let twin = namesakes.find(|stored| !stored.is_only_here && has_times_of(stored, job))?;
+        let namesakes = self.by_name.get(without_checksum(key))?;
+        let twin = namesakes
+            .iter()
+            .find(|stored| !stored.is_only_here && has_times_of(stored, job))?;
         Some(KeyDoubt::Twin(twin.key.clone()))
     }
 
     /// Returns the jobs that this crontab has declared and no longer has, in the order of their keys.
     pub(crate) fn gone(&self) -> Vec<&'a StoredJob> {
-        let others = self.by_name.values().flatten().copied();
-        let mut gone = Vec::from_iter(others.filter(|stored| stored.crontab == Some(self.crontab)));
+        let mut gone: Vec<_> = self
+            .by_name
+            .values()
+            .flatten()
+            .copied()
+            .filter(|stored| stored.crontab == Some(self.crontab))
+            .collect();
+
         // If the store knows none of this crontab's jobs, the stored jobs may come from an
         // unrelated crontab of the same user.
         let may_be_unrelated = self.has_jobs && self.own.is_empty();
-        gone.retain(|job| job.is_only_here || !may_be_unrelated);
+        if may_be_unrelated {
+            gone.retain(|job| job.is_only_here);
+        }
+
         gone.sort_by_key(|job| &job.key);
         gone
     }
@@ -93,6 +106,7 @@ fn has_times_of(stored: &StoredJob, job: &ExpectedJob<'_>) -> bool {
     let (Some(fields), Every::Calendar(own)) = (&stored.fields, &job.every) else {
         return false;
     };
-    let calendar = fields.parse::<Calendar>();
-    calendar.is_ok_and(|theirs| theirs.includes(own) && own.includes(&theirs))
+    fields
+        .parse::<Calendar>()
+        .is_ok_and(|theirs| theirs.includes(own) && own.includes(&theirs))
 }

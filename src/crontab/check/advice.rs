@@ -24,7 +24,15 @@ use crate::crontab::read::table::Table;
 /// Returns the advice, in the order of its lines.
 pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
     let named = named_keys(table);
-    let on_calls = |job| advice_on_calls(job, &named, host);
+    let on_calls = table
+        .jobs
+        .iter()
+        .flat_map(|job| advice_on_calls(job, &named, host));
+    let on_host_checks = table
+        .jobs
+        .iter()
+        .filter_map(|job| advice_on_host_check(job, &named));
+
     let notes = unheard_alerts(table)
         .chain(refused_variables(table))
         .chain(mailed_passwords(table))
@@ -34,13 +42,9 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
         .chain(ignored_zones(table))
         .chain(options_without_every(table))
         .chain(archivers_without_exec(table))
-        .chain(table.jobs.iter().flat_map(on_calls))
-        .chain(
-            table
-                .jobs
-                .iter()
-                .filter_map(|job| advice_on_host_check(job, &named)),
-        );
+        .chain(on_calls)
+        .chain(on_host_checks);
+
     let mut advice = Vec::from_iter(notes.map(|note| Advice { note, entry: None }));
     advice.extend(wrong_statuses(table, host));
     advice.sort_by_key(|advice| advice.note.line);
@@ -73,8 +77,10 @@ fn unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> 
         let why = times_of(job).err()?.text;
         let is_reported_as_mistake =
             Locked::of(job).is_some_and(|locked| locked.option("every").is_some());
-        (!is_reported_as_mistake)
-            .then(|| job.note(format!("{why}; cron may refuse the whole crontab")))
+        if is_reported_as_mistake {
+            return None;
+        }
+        Some(job.note(format!("{why}; cron may refuse the whole crontab")))
     })
 }
 
@@ -106,6 +112,7 @@ fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
             }
         }
     }
+
     // With no wrong `--every`, the entries may still not start when their author expects. Report
     // that only once.
     let mut lines = jobs.iter().flatten();
@@ -122,7 +129,11 @@ fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
 
 fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
-        let locked = Locked::of(job).filter(|locked| locked.option("every").is_none())?;
+        let locked = Locked::of(job)?;
+        if locked.option("every").is_some() {
+            return None;
+        }
+
         let mut given = OPTIONS_OF_EVERY.to_vec();
         given.retain(|name| locked.option(name).is_some());
         let advice = advice_on_missing_every(&given)?;

@@ -19,11 +19,13 @@ pub(super) fn has_process_substitution(job: &JobLine<'_>) -> bool {
 
 /// Returns the usage error of a call, if that makes the check fail.
 pub(super) fn mistake_in_call(job: &JobLine<'_>, call: &ShellStep) -> Option<String> {
-    let why = refusal(&call.words[1..]);
-    if why.is_none() && has_substitution(call) {
-        return refusal_of_stray_word(&expanded_arguments(job, call));
+    if let Some(why) = refusal(&call.words[1..]) {
+        return Some(why);
     }
-    why
+    if !has_substitution(call) {
+        return None;
+    }
+    refusal_of_stray_word(&expanded_arguments(job, call))
 }
 
 pub(super) fn advice_on_calls(
@@ -34,6 +36,7 @@ pub(super) fn advice_on_calls(
     let mut advice = Vec::new();
     for call in calls_of_dblock(job, named) {
         let arguments = expanded_arguments(job, &call);
+
         // A variable may cause or hide a usage error that `mistake_in_call` does not report.
         // Earlier releases accept such a line, so the check gives advice and does not fail.
         if has_substitution(&call)
@@ -43,6 +46,7 @@ pub(super) fn advice_on_calls(
         {
             advice.push(format!("dblock would probably exit with 64: {why}"));
         }
+
         let is_missing =
             |name: &str| sees_variables_of_crontab(job, &call) && !host.finds(name, job.path());
         advice.extend(likely_mistakes(&arguments, is_missing));

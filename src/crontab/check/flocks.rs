@@ -19,14 +19,15 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
             jobs_by_file.entry(file).or_default().push(job);
         }
     }
-    let key = |job: &JobLine<'_>| Locked::of(job)?.value("key").map(str::to_owned);
+
     let mut notes = Vec::new();
     for (file, jobs) in jobs_by_file {
         // The lines of one key exclude each other, and those without a key run where they always have.
-        let first_key = key(jobs[0]);
-        if jobs.iter().all(|job| key(job) == first_key) {
+        let first_key = key_of(jobs[0]);
+        if jobs.iter().all(|job| key_of(job) == first_key) {
             continue;
         }
+
         let mut lines = Vec::from_iter(jobs.iter().map(|job| number(job.line).to_string()));
         lines.dedup();
         let (others, all) = match &lines[1..] {
@@ -36,6 +37,7 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
                 "all these lines",
             ),
         };
+
         notes.push(LineNote::new(
             number(jobs[0].line),
             format!(
@@ -48,4 +50,8 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
         ));
     }
     notes
+}
+
+fn key_of(job: &JobLine<'_>) -> Option<String> {
+    Locked::of(job)?.value("key").map(str::to_owned)
 }

@@ -12,6 +12,7 @@ use crate::crontab::read::locked::Locked;
 use crate::crontab::read::naming::looks_generated;
 use crate::crontab::read::shell::ShellToken;
 use crate::crontab::read::steps::steps;
+use crate::crontab::read::syntax::AndOr;
 
 /// The condition under which the job runs only once without the lock.
 pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
@@ -22,11 +23,11 @@ const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
 pub(super) fn advice_on_host_check(job: &JobLine<'_>, named: &NamedKeys) -> Option<LineNote> {
     let locked = Locked::of(job)?;
     // Without these options, the success of one host keeps no other from running the job.
-    if (locked.value("every").is_none() && !locked.runs_once())
-        || is_covered_by_doubt(job, &locked, named)
-    {
+    let can_use_up_run = locked.value("every").is_some() || locked.runs_once();
+    if !can_use_up_run || is_covered_by_doubt(job, &locked, named) {
         return None;
     }
+
     let finding = describe_host_check(&host_check(locked.command)?);
     if locked.may_skip_starts(job) {
         return Some(job.note(format!("{finding}; {SEE_MANUAL}")));
@@ -48,35 +49,40 @@ pub(in crate::crontab) fn host_check(command: &[ShellToken]) -> Option<String> {
 /// `CHECK || exit 0; JOB`
 fn check_with_exit(script: Script<'_>) -> Option<String> {
     let last_work = script.list.iter().rposition(|it| has_work(it.tokens))?;
-    script.list[..last_work].iter().find_map(|and_or| {
-        let [.., check, exit] = &and_or.pipelines[..] else {
-            return None;
-        };
-        let skips_job =
-            exit.runs_on_failure && exit.tokens.iter().map(|it| &it.text).eq(["exit", "0"]);
-        // The date is the same on each host.
-        let asks_date = check
-            .tokens
-            .iter()
-            .any(|it| it.has_substitution() && it.text.contains("date "));
-        let step = steps(check.tokens).into_iter().next()?;
-        let is_check = (does_work(&step) || is_test(&step)) && !asks_date;
-        let name = if step.is_one_of("[ [[ test") {
-            "a test"
-        } else {
-            step.program()
-        };
-        (skips_job && is_check).then(|| name.to_owned())
-    })
+    script.list[..last_work].iter().find_map(name_of_check)
+}
+
+/// Returns what a message calls the `CHECK`, if `and_or` ends in `CHECK || exit 0`.
+fn name_of_check(and_or: &AndOr<'_>) -> Option<String> {
+    let [.., check, exit] = &and_or.pipelines[..] else {
+        return None;
+    };
+    let skips_job = exit.runs_on_failure && exit.tokens.iter().map(|it| &it.text).eq(["exit", "0"]);
+
+    // The date is the same on each host.
+    let asks_date = check
+        .tokens
+        .iter()
+        .any(|it| it.has_substitution() && it.text.contains("date "));
+    let step = steps(check.tokens).into_iter().next()?;
+    let is_check = (does_work(&step) || is_test(&step)) && !asks_date;
+    if !skips_job || !is_check {
+        return None;
+    }
+
+    if step.is_one_of("[ [[ test") {
+        Some("a test".to_owned())
+    } else {
+        Some(step.program().to_owned())
+    }
 }
 
 /// `curl URL/primary && JOB`
 fn request_for_role(script: Script<'_>) -> Option<String> {
     let mut steps = script.steps();
     let request = steps.find(asks_for_role)?;
-    steps
-        .any(|step| does_work(&step))
-        .then(|| request.program().to_owned())
+    let precedes_work = steps.any(|step| does_work(&step));
+    precedes_work.then(|| request.program().to_owned())
 }
 
 pub(in crate::crontab) fn describe_host_check(program: &str) -> String {

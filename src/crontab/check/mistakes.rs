@@ -24,17 +24,24 @@ pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             refused_lines.insert(job.line);
         }
         problems.extend(job.warning_of_cut());
-        problems.extend(Locked::of(job).and_then(|locked| locked.warning_of_unlocked_part(job)));
+        if let Some(locked) = Locked::of(job) {
+            problems.extend(locked.warning_of_unlocked_part(job));
+        }
         problems.extend(cannot_start(job, host));
     }
+
     match scheduled(table) {
         Ok(jobs) => {
-            let mismatches = every_mismatches(&jobs).into_iter();
-            problems.extend(mismatches.filter(|note| !refused_lines.contains(&note.line)));
+            for mismatch in every_mismatches(&jobs) {
+                if !refused_lines.contains(&mismatch.line) {
+                    problems.push(mismatch);
+                }
+            }
             problems.extend(shared_keys(&jobs));
         }
         Err(problem) => problems.push(problem),
     }
+
     problems.sort_by_key(|note| note.line);
     problems
 }
@@ -44,10 +51,12 @@ fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Opt
     if has_process_substitution(job) {
         return None;
     }
+
     let calls = calls_of_dblock(job, named);
     if let Some(why) = calls.iter().find_map(|call| mistake_in_call(job, call)) {
         return Some(why);
     }
+
     let launch = Launch::of(job, &Locked::of(job)?)?;
     match host.store(&launch) {
         StoreSetting::Refused(why) => Some(why),
@@ -64,9 +73,12 @@ fn cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
             "cron does not find {program} with PATH={path}; write its full path"
         )));
     }
+
     let locked = Locked::of(job);
-    let config = locked.as_ref().and_then(|locked| locked.value("config"));
-    let config = config.or(job.variable("DBLOCK_CONFIG"));
+    let config = locked
+        .as_ref()
+        .and_then(|locked| locked.value("config"))
+        .or(job.variable("DBLOCK_CONFIG"));
     let password_file = job.variable("DBLOCK_PASSWORD_FILE");
     let why = host.password_fault(job.user, password_file, config)?;
     Some(job.note(why))
@@ -98,6 +110,7 @@ fn shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
         let Some(key) = locked.value("key").filter(|key| !key.contains('$')) else {
             continue;
         };
+
         let store = locked.value("url").or(job.variable("DBLOCK_URL"));
         let first = *first_lines.entry((store, key)).or_insert(job.line);
         if first != job.line {

@@ -12,11 +12,16 @@ pub(super) fn mailed_passwords(table: &Table<'_>) -> Vec<LineNote> {
     for name in VARIABLES {
         let mut assignments = table.variables.all_values(name).to_vec();
         for job in &table.jobs {
-            let values = (job.tokens.iter())
-                .filter(|word| !word.text.contains(['$', '`']))
-                .filter_map(|word| word.text.strip_prefix(name)?.strip_prefix('='));
-            assignments.extend(values.map(|value| (job.line, value)));
+            for word in &job.tokens {
+                if !word.text.contains(['$', '`'])
+                    && let Some(rest) = word.text.strip_prefix(name)
+                    && let Some(value) = rest.strip_prefix('=')
+                {
+                    assignments.push((job.line, value));
+                }
+            }
         }
+
         for (line, value) in assignments {
             if has_password(name, value) {
                 let text = format!(
@@ -34,6 +39,7 @@ fn has_password(name: &str, value: &str) -> bool {
     if name == "DBLOCK_PASSWORD" {
         return !value.is_empty();
     }
+
     let in_login = url::split_scheme(value).and_then(|(_, rest)| UrlParts::of(rest).password());
     in_login.is_some_and(|password| !password.is_empty())
         || url::password_in_parameter(value.as_bytes()).is_some()

@@ -10,14 +10,25 @@ use crate::crontab::read::variables::PREFER;
 use crate::schedule::{Preference, is_name_of};
 
 pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+    let mut notes = notes_on_variables(table, host);
+    notes.extend(notes_on_commands(table, host));
+    notes
+}
+
+/// Checks the crontab's `DBLOCK_PREFER=…` lines.
+fn notes_on_variables(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut notes = Vec::new();
     let assignments = table.variables.all_values(PREFER);
     let first_run = table.jobs.iter().find(|job| runs_job(job));
     for (at, &(line, list)) in assignments.iter().enumerate() {
-        let next_line = assignments.get(at + 1).map_or(usize::MAX, |next| next.0);
+        let next_line = match assignments.get(at + 1) {
+            Some(&(next_line, _)) => next_line,
+            None => usize::MAX,
+        };
         let start = table.jobs.partition_point(|job| job.line < line);
         let end = table.jobs.partition_point(|job| job.line < next_line);
         let below = &table.jobs[start..end];
+
         // Any job below the variable may be a script that calls dblock. But if all visible calls of
         // dblock are above the variable, the user meant the variable for those calls.
         let has_run_above = first_run.is_some_and(|job| job.line < line);
@@ -29,19 +40,34 @@ pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec
             );
             notes.push(LineNote::new(line, text));
         }
-        notes.extend(unmatched_host(PREFER, list, host).map(|text| LineNote::new(line, text)));
+
+        if let Some(text) = unmatched_host(PREFER, list, host) {
+            notes.push(LineNote::new(line, text));
+        }
     }
+    notes
+}
+
+/// Checks each job's `--prefer`, and any `DBLOCK_PREFER=…` before its `dblock run`.
+fn notes_on_commands(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+    let mut notes = Vec::new();
     for job in &table.jobs {
         let Some(locked) = Locked::of(job) else {
             continue;
         };
-        let assigned = (locked.before.iter())
+        let assigned = locked
+            .before
+            .iter()
             .find_map(|word| word.text.strip_prefix(PREFER)?.strip_prefix('='));
+
         for (setting, list) in [("--prefer", locked.value("prefer")), (PREFER, assigned)] {
             // The shell expands `$` and backticks in a command, whereas cron leaves them in a
             // crontab variable.
-            if let Some(list) = list.filter(|it| !it.contains(['$', '`'])) {
-                notes.extend(unmatched_host(setting, list, host).map(|text| job.note(text)));
+            if let Some(list) = list
+                && !list.contains(['$', '`'])
+                && let Some(text) = unmatched_host(setting, list, host)
+            {
+                notes.push(job.note(text));
             }
         }
     }
@@ -51,15 +77,12 @@ pub(super) fn useless_preferences(table: &Table<'_>, host: &dyn CronHost) -> Vec
 /// Returns a warning about the first name in `list` that cannot match any host, such as an IP
 /// address.
 fn unmatched_host(setting: &str, list: &str, host: &dyn CronHost) -> Option<String> {
-    let is_address = |name: &str| {
-        name.parse::<IpAddr>().is_ok() || (name == "localhost" && !is_name_of(name, host.name()))
-    };
-    let is_of_host_name = |letter: char| letter.is_alphanumeric() || "-_.".contains(letter);
-    let name = Preference::names(list)
-        .find(|name| is_address(name) || !name.chars().all(is_of_host_name))?;
+    let name =
+        Preference::names(list).find(|name| is_address(name, host) || !may_be_host_name(name))?;
+
     let why = if name.contains(['$', '`']) {
         "cron does not expand it"
-    } else if is_address(name) {
+    } else if is_address(name, host) {
         "it is an address"
     } else {
         "it is no host name"
@@ -68,4 +91,13 @@ fn unmatched_host(setting: &str, list: &str, host: &dyn CronHost) -> Option<Stri
         "{name} in {setting} matches no host, because {why}; write the names that hostname(1) prints, \
          with commas between them"
     ))
+}
+
+fn is_address(name: &str, host: &dyn CronHost) -> bool {
+    name.parse::<IpAddr>().is_ok() || (name == "localhost" && !is_name_of(name, host.name()))
+}
+
+fn may_be_host_name(name: &str) -> bool {
+    name.chars()
+        .all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))
 }

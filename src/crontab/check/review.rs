@@ -28,14 +28,13 @@ pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
             Err(mistake) => mentions.push(mistake),
         }
     }
+
     for (line, review) in doubtful_conversions(table, host) {
-        mentions.extend(
-            review
-                .texts
-                .into_iter()
-                .map(|text| LineNote::new(line, text)),
-        );
+        for text in review.texts {
+            mentions.push(LineNote::new(line, text));
+        }
     }
+
     mentions.sort_by_key(|note| note.line);
     mentions
 }
@@ -48,12 +47,14 @@ pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option
         let Some(launch) = Locked::of(job).and_then(|locked| Launch::of(job, &locked)) else {
             continue;
         };
+
         if let Some(name) = launch.lost_setting() {
             let file = host.file_for_settings(job.user);
             return Some(job.note(format!(
                 "BusyBox's crond does not pass {name} on; put the setting into {file}"
             )));
         }
+
         let is_new = tried.insert(launch.identity(false));
         if is_new && host.store(&launch) == StoreSetting::Missing {
             let file = host.file_for_settings(job.user);
@@ -68,9 +69,12 @@ pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option
 fn without_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
     let user = job.user?;
     let is_dblock = user.rsplit('/').next() == Some("dblock");
-    (is_dblock && !mentions_dblock(job) && !host.has_user(user)).then(|| {
-        job.note("cron cannot run this line; in this file, the name of a user comes before dblock")
-    })
+    if !is_dblock || mentions_dblock(job) || host.has_user(user) {
+        return None;
+    }
+
+    let text = "cron cannot run this line; in this file, the name of a user comes before dblock";
+    Some(job.note(text))
 }
 
 fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
@@ -82,6 +86,7 @@ fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
     if job.directive.is_none() && is_certainly_host_local(job) {
         return None;
     }
+
     let remedy = match job.marker {
         Some(marker) => format!("let {} write it with dblock in it", marker.program),
         None => "convert it with --install".to_owned(),
@@ -106,12 +111,13 @@ pub(in crate::crontab) fn doubtful_conversions(
 ) -> HashMap<usize, Review> {
     let named = named_keys(table);
     let original_text = undo(table).unwrap_or_default().text;
-    let mut reviews = HashMap::new();
     let plain_text = original_text.replace(" -o pipefail -c ", " -c ");
     let read = |text| Table::read(text, Some(table.format), host);
     let (Ok(originals), Ok(plain)) = (read(&original_text), read(&plain_text)) else {
-        return reviews;
+        return HashMap::new();
     };
+
+    let mut reviews = HashMap::new();
     for ((job, original), without_pipefail) in
         table.jobs.iter().zip(&originals.jobs).zip(&plain.jobs)
     {
@@ -141,10 +147,12 @@ fn review_conversion(
     if job.is_skipped() && !job.is_directive_stray {
         texts.push("its comment says skip, but it is under the lock; remove one of them".into());
     }
+
     // Any comment shows that a person has looked at the job.
     if job.directive.is_some() {
         return Review { texts, doubt: None };
     }
+
     let doubt = doubts_about_both(original, without_pipefail, host)
         .into_iter()
         .filter(|doubt| *doubt != Doubt::TestOfResult)
@@ -187,6 +195,7 @@ fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> V
             "dblock may take {name} for its own, and keep it from the job; add --pass-credentials"
         ));
     }
+
     let program = &locked.command[0].text;
     if is_plain(job, locked.command)
         && let Some(NeedOfShell { what, .. }) = need_of_shell(job, program, host)

@@ -38,9 +38,7 @@ pub(super) fn find<T>(
 impl<'a> Script<'a> {
     fn find<T>(mut self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
         for set in self.steps().filter(|step| step.is_one_of("set")) {
-            let is_errexit =
-                |word: &str| word == "errexit" || (word.starts_with('-') && word.contains('e'));
-            self.has_errexit |= set.arguments().any(is_errexit);
+            self.has_errexit |= set.arguments().any(is_errexit_option);
             self.has_pipefail |= set.arguments().any(|word| word == "pipefail");
         }
         look(self).or_else(|| self.find_inside(look))
@@ -48,12 +46,17 @@ impl<'a> Script<'a> {
 
     /// Enters only one command of each list, so the time is linear at any nesting.
     fn find_inside<T>(self, look: &impl Fn(Script<'_>) -> Option<T>) -> Option<T> {
-        let (and_or, command) = self.first_work().filter(|_| self.depth < DEPTH_MAX)?;
+        let (and_or, command) = self.first_work()?;
+        if self.depth >= DEPTH_MAX {
+            return None;
+        }
+
         let inner = Script {
             depth: self.depth + 1,
             is_failure_ignored: !self.counts_failure_of(and_or),
             ..self
         };
+
         match &command.kind {
             CommandKind::Group(list) => Script { list, ..inner }.find(look),
             CommandKind::Simple => {
@@ -75,20 +78,26 @@ impl<'a> Script<'a> {
     /// Returns the first command that does more than prepare, and the part of the list that has it.
     pub(super) fn first_work(self) -> Option<(&'a AndOr<'a>, &'a Command<'a>)> {
         let and_or = self.list.iter().find(|it| has_work(it.tokens))?;
-        Some((and_or, commands(and_or).find(|it| has_work(it.tokens))?))
+        let command = commands(and_or).find(|it| has_work(it.tokens))?;
+        Some((and_or, command))
     }
 
     /// Returns whether a failure counts, which it does unless the user ignores it with `|| true`.
     pub(super) fn counts_failure_of(self, and_or: &AndOr<'_>) -> bool {
-        let last = and_or.pipelines.last().filter(|last| last.runs_on_failure);
-        let ends_in_true =
-            last.is_some_and(|last| ["true", ":"].contains(&last.tokens[0].file_name()));
+        let ends_in_true = and_or.pipelines.last().is_some_and(|last| {
+            last.runs_on_failure && ["true", ":"].contains(&last.tokens[0].file_name())
+        });
         !self.is_failure_ignored && !ends_in_true
     }
 
     pub(super) fn steps(self) -> impl Iterator<Item = ShellStep> {
         self.list.iter().flat_map(|and_or| steps(and_or.tokens))
     }
+}
+
+/// As in `set -o errexit` and `set -eu`.
+fn is_errexit_option(word: &str) -> bool {
+    word == "errexit" || (word.starts_with('-') && word.contains('e'))
 }
 
 pub(super) fn commands<'a>(and_or: &'a AndOr<'a>) -> impl Iterator<Item = &'a Command<'a>> {

@@ -17,16 +17,24 @@ pub(super) fn refused_variables<'a>(table: &'a Table<'_>) -> impl Iterator<Item 
 }
 
 fn remedy_for_value(value: &str, format: Format) -> Option<&'static str> {
+    if format == Format::Busybox {
+        return None;
+    }
+
     match value.chars().next() {
-        _ if format == Format::Busybox => None,
         // Some crons accept an empty value. In a user's crontab it cannot go unnoticed, because
         // crontab(1) refuses it.
         None if format == Format::System => Some("write \"\" for an empty value"),
-        Some(quote @ ('"' | '\'')) if !matches!(value[1..].split_once(quote), Some((_, ""))) => {
-            Some(
-                "put the whole value into one pair of quotes, and any comment on a line of its own",
-            )
-        }
+        Some(quote @ ('"' | '\'')) if !ends_at_closing_quote(value, quote) => Some(
+            "put the whole value into one pair of quotes, and any comment on a line of its own",
+        ),
         _ => None,
     }
+}
+
+/// For a value that begins with `quote`: true for `"a b"`, false for `"a b` and `"a" # b`.
+fn ends_at_closing_quote(value: &str, quote: char) -> bool {
+    value[1..]
+        .split_once(quote)
+        .is_some_and(|(_, rest)| rest.is_empty())
 }

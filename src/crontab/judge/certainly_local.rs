@@ -30,6 +30,7 @@ pub(in crate::crontab) fn is_certainly_host_local(job: &JobLine<'_>) -> bool {
     if !steps.iter().any(is_host_local_step) || substitutes_a_job(job.command) {
         return false;
     }
+
     // A server has to be told of new certificates and new logs.
     let needs_reload = steps.iter().any(|step| step.is_one_of(ANYWHERE));
     steps.iter().enumerate().all(|(index, step)| {
@@ -54,6 +55,7 @@ pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
     if !step.is_of_system() {
         return false;
     }
+
     let arguments = Vec::from_iter(step.arguments());
     match (step.program(), &arguments[..]) {
         ("docker", [object, "prune", ..]) => is_among(DOCKER_OBJECTS, object),
@@ -68,12 +70,21 @@ pub(super) fn is_host_local_step(step: &ShellStep) -> bool {
 
 /// Returns whether `find` with these arguments only tidies the host's logs and temporary files.
 fn tidies_local_files(arguments: &[&str]) -> bool {
-    let is_directory = |word: &&str| !word.starts_with(['-', '(', '!']);
-    let directories = Vec::from_iter(arguments.iter().copied().take_while(is_directory));
-    let is_local = |path: &&str| is_within(path, "/tmp") || is_within(path, "/var/log");
-    let stays_local = !directories.is_empty() && directories.iter().all(is_local);
-    let starts_a_job = |pair: &[&str]| pair[0].starts_with("-exec") && !is_disposer(pair[1]);
-    stays_local && !arguments.windows(2).any(starts_a_job)
+    let directories: Vec<_> = arguments
+        .iter()
+        .take_while(|word| !word.starts_with(['-', '(', '!']))
+        .collect();
+    let stays_local = directories
+        .iter()
+        .all(|path| is_within(path, "/tmp") || is_within(path, "/var/log"));
+    if directories.is_empty() || !stays_local {
+        return false;
+    }
+
+    let starts_a_job = arguments
+        .windows(2)
+        .any(|pair| pair[0].starts_with("-exec") && !is_disposer(pair[1]));
+    !starts_a_job
 }
 
 fn is_disposer(program: &str) -> bool {
@@ -86,8 +97,10 @@ fn disposes_of_files(step: &ShellStep) -> bool {
 }
 
 pub(super) fn is_within(path: &str, directory: &str) -> bool {
-    let rest = path.strip_prefix(directory);
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) && !path.contains("..")
+    let Some(rest) = path.strip_prefix(directory) else {
+        return false;
+    };
+    (rest.is_empty() || rest.starts_with('/')) && !path.contains("..")
 }
 
 pub(super) fn is_idle(step: &ShellStep) -> bool {
@@ -117,7 +130,10 @@ pub(super) fn is_reload(step: &ShellStep) -> bool {
 /// Returns whether a command has `$(…)` or backticks around anything that could be a job.
 fn substitutes_a_job(command: &str) -> bool {
     const HARMLESS: [&str; 4] = ["(", "date", "hostname", "shuf"];
+
+    let in_parentheses = command.split("$(").skip(1);
     let in_backticks = command.split('`').skip(1).step_by(2);
-    let mut inner = command.split("$(").skip(1).chain(in_backticks);
-    inner.any(|text| !HARMLESS.iter().any(|start| text.starts_with(start)))
+    in_parentheses
+        .chain(in_backticks)
+        .any(|text| !HARMLESS.iter().any(|start| text.starts_with(start)))
 }

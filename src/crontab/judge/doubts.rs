@@ -79,20 +79,33 @@ pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<
     let scripts = scripts(job, &steps, host);
     let subject = probably_local::subject(&steps)
         .or_else(|| scripts.iter().find_map(ScriptFile::host_local_subject));
-    let doubts = [
-        subject.map(Doubt::ProbablyHostLocal),
-        names_host(job, host).then_some(Doubt::NamesHost),
-        has_own_test(&job.tokens).then(|| doubt_about_test(job)),
-        is_dispatcher(job, &steps).then_some(Doubt::Dispatcher),
-        job.marker.map(Doubt::WrittenBy),
-        has_dated_release(job).then_some(Doubt::DatedRelease),
-        final_filter(&steps).map(Doubt::EndsIn),
-        scripts
-            .iter()
-            .find_map(ScriptFile::search_for_itself)
-            .map(Doubt::LooksForItself),
-    ];
-    doubts.into_iter().flatten().collect()
+
+    let mut doubts = Vec::new();
+    if let Some(subject) = subject {
+        doubts.push(Doubt::ProbablyHostLocal(subject));
+    }
+    if names_host(job, host) {
+        doubts.push(Doubt::NamesHost);
+    }
+    if has_own_test(&job.tokens) {
+        doubts.push(doubt_about_test(job));
+    }
+    if is_dispatcher(job, &steps) {
+        doubts.push(Doubt::Dispatcher);
+    }
+    if let Some(marker) = job.marker {
+        doubts.push(Doubt::WrittenBy(marker));
+    }
+    if has_dated_release(job) {
+        doubts.push(Doubt::DatedRelease);
+    }
+    if let Some(filter) = final_filter(&steps) {
+        doubts.push(Doubt::EndsIn(filter));
+    }
+    if let Some(program) = scripts.iter().find_map(ScriptFile::search_for_itself) {
+        doubts.push(Doubt::LooksForItself(program));
+    }
+    doubts
 }
 
 fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
@@ -106,12 +119,19 @@ fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
         "${HOST}",
         "/etc/machine-id",
     ];
-    let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && letter != '-';
+
+    if FORMS.iter().any(|form| job.command.contains(form)) {
+        return true;
+    }
+
     let own_name = host.name().split('.').next().unwrap_or_default();
     // Each host is its own localhost.
-    let is_own_name = |word: &str| word == own_name && !["", "localhost"].contains(&word);
-    FORMS.iter().any(|form| job.command.contains(form))
-        || job.command.split(is_separator).any(is_own_name)
+    if own_name.is_empty() || own_name == "localhost" {
+        return false;
+    }
+    job.command
+        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-')
+        .any(|word| word == own_name)
 }
 
 /// Returns whether a job runs only after a test whose result may differ from host to host.
@@ -120,13 +140,14 @@ pub(in crate::crontab) fn has_own_test(command: &[ShellToken]) -> bool {
     let Some((_, before_last)) = steps.split_last() else {
         return false;
     };
-    let mut tests = before_last
-        .iter()
-        .filter(|step| step.decides() && may_be_test(step));
+
     let has_usual_form = date_test(command).is_some();
-    tests.any(|test| {
-        !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, &steps)
-    })
+    before_last
+        .iter()
+        .filter(|step| step.decides() && may_be_test(step))
+        .any(|test| {
+            !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, &steps)
+        })
 }
 
 fn doubt_about_test(job: &JobLine<'_>) -> Doubt {
@@ -162,11 +183,9 @@ pub(in crate::crontab) fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) 
         "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";
     // Scripts of these names are dispatchers if they run each minute.
     const SCRIPTS: &str = "cron.php cron.sh scheduler.php";
-    let is_minutely = ["* ", "*/1 "]
-        .iter()
-        .any(|minutes| job.fields.starts_with(minutes));
-    let mut words = steps.iter().flat_map(|step| &step.words);
-    words.any(|word| {
+
+    let is_minutely = job.fields.starts_with("* ") || job.fields.starts_with("*/1 ");
+    steps.iter().flat_map(|step| &step.words).any(|word| {
         is_among(TASKS, &word.text) || (is_minutely && is_among(SCRIPTS, word.file_name()))
     })
 }

@@ -89,16 +89,24 @@ const SUBJECTS: [UpkeepSubject; 11] = [
 
 /// Returns the part of its host that a command seems to look after.
 pub(super) fn subject(steps: &[ShellStep]) -> Option<&'static str> {
-    let is_work =
-        |step: &&ShellStep| !is_idle(step) && !is_forwarder(step) && !step.is_one_of(". source");
-    let work = Vec::from_iter(steps.iter().filter(is_work));
+    let work: Vec<_> = steps.iter().filter(|step| is_work(step)).collect();
+    if let Some(subject) = work.iter().find_map(|step| subject_of(step)) {
+        return Some(subject);
+    }
+
     // `: >file` empties a file.
     let empties_a_file = matches!(steps, [only] if only.program() == ":");
     let only_has_file_tools =
         !work.is_empty() && work.iter().all(|step| step.is_one_of(FILE_TOOLS));
-    let only_handles_files = empties_a_file || only_has_file_tools;
-    let subject = work.into_iter().find_map(subject_of);
-    subject.or(only_handles_files.then_some("files"))
+    if empties_a_file || only_has_file_tools {
+        Some("files")
+    } else {
+        None
+    }
+}
+
+fn is_work(step: &ShellStep) -> bool {
+    !is_idle(step) && !is_forwarder(step) && !step.is_one_of(". source")
 }
 
 fn subject_of(step: &ShellStep) -> Option<&'static str> {
@@ -114,23 +122,30 @@ fn subject_of(step: &ShellStep) -> Option<&'static str> {
     if step.is_one_of("git") && step.operands().any(|word| is_among("fetch pull", word)) {
         return Some("copy of a repository");
     }
+
     let script = step.script().rsplit('/').next().unwrap_or_default();
     let words = descriptive_words(step, script);
     let has_word_of = |list: &str| words.iter().any(|word| is_among(list, word));
     if has_word_of(BUSINESS) && !step.is_one_of("service systemctl") {
         return None;
     }
-    let fits = |subject: &&UpkeepSubject| {
+
+    for subject in &SUBJECTS {
         let is_its_program = step.is_of_system() && is_among(subject.programs, script);
-        is_its_program || has_word_of(subject.words)
-    };
-    let mut directories = SYSTEM_DIRECTORIES.split_whitespace();
-    let is_system_tool = directories.any(|directory| is_within(step.script(), directory));
-    match SUBJECTS.iter().find(fits) {
-        Some(subject) => Some(subject.name),
-        None if is_host_local_step(step) && step.program() == "find" => Some("files"),
-        None if is_host_local_step(step) || is_system_tool => Some("system"),
-        None => None,
+        if is_its_program || has_word_of(subject.words) {
+            return Some(subject.name);
+        }
+    }
+
+    let is_system_tool = SYSTEM_DIRECTORIES
+        .split_whitespace()
+        .any(|directory| is_within(step.script(), directory));
+    if is_host_local_step(step) && step.program() == "find" {
+        Some("files")
+    } else if is_host_local_step(step) || is_system_tool {
+        Some("system")
+    } else {
+        None
     }
 }
 
@@ -139,23 +154,34 @@ fn subject_of(step: &ShellStep) -> Option<&'static str> {
 fn descriptive_words(step: &ShellStep, script: &str) -> Vec<String> {
     // A path or a URL among the arguments is what the job works on, and not what it is called. And
     // options such as `--log debug` say how it works.
-    let is_task = |word: &&str| !word.contains(['/', '.', ' ', '=']);
-    let before_options = step.arguments().take_while(|word| !word.starts_with('-'));
-    let tasks = before_options.filter(is_task);
+    let tasks = step
+        .arguments()
+        .take_while(|word| !word.starts_with('-'))
+        .filter(|word| !word.contains(['/', '.', ' ', '=']));
     let own_urls = step.operands().filter_map(path_on_own_host);
-    let names = tasks.chain(own_urls).chain([script]);
-    names.flat_map(words).collect()
+
+    tasks
+        .chain(own_urls)
+        .chain([script])
+        .flat_map(words)
+        .collect()
 }
 
 /// Returns the part of its host that a line of a script looks after. Scripts do all kinds of things
 /// on the side, so only the plainest cases count.
 pub(super) fn subject_in_script(steps: &[ShellStep]) -> Option<&'static str> {
-    let is_plain_case = |step: &&ShellStep| match step.program() {
+    steps
+        .iter()
+        .filter(|step| is_plainly_upkeep(step))
+        .find_map(subject_of)
+}
+
+fn is_plainly_upkeep(step: &ShellStep) -> bool {
+    match step.program() {
         "find" => false,
         "apt" | "apt-get" | "dnf" | "fstrim" | "journalctl" | "ntpdate" | "yum" => true,
         _ => is_host_local_step(step) || is_reload(step),
-    };
-    steps.iter().filter(is_plain_case).find_map(subject_of)
+    }
 }
 
 fn path_on_own_host(url: &str) -> Option<&str> {
@@ -172,11 +198,11 @@ fn words(name: &str) -> Vec<String> {
         if letter.is_uppercase() && spaced.ends_with(char::is_lowercase) {
             spaced.push(' ');
         }
-        spaced.push(if letter.is_alphanumeric() {
-            letter
+        if letter.is_alphanumeric() {
+            spaced.push(letter);
         } else {
-            ' '
-        });
+            spaced.push(' ');
+        }
     }
     spaced.split_whitespace().map(str::to_lowercase).collect()
 }

@@ -24,6 +24,7 @@ pub(super) fn transfers_file(request: &ShellStep) -> bool {
             "-m -r -N --mirror --recursive",
         ),
     };
+
     let has = |options| values_of_option(request, options).next().is_some();
     let saves_by_default = program == "wget" && !has("--spider -O --output-document");
     has(implies_file)
@@ -45,11 +46,11 @@ fn encodes_file(data: &str) -> bool {
 
 /// Returns whether an argument makes curl read a file: `@FILE`, `NAME=@FILE` or `NAME=<FILE`.
 fn inserts_file(word: &str) -> bool {
-    word.starts_with('@') || ["=@", "=<"].iter().any(|it| word.contains(it))
+    word.starts_with('@') || word.contains("=@") || word.contains("=<")
 }
 
 fn substitutes_file(word: &str) -> bool {
-    (["$(cat ", "`cat ", "$(<"].iter()).any(|it| word.contains(it))
+    word.contains("$(cat ") || word.contains("`cat ") || word.contains("$(<")
 }
 
 pub(super) fn is_file(path: &str) -> bool {
@@ -59,8 +60,10 @@ pub(super) fn is_file(path: &str) -> bool {
 /// Returns the arguments in which a substitution may supply something to send. In the URL, it usually only supplies
 /// an address or an id, as in a ping.
 pub(in crate::crontab) fn arguments_beside_url(request: &ShellStep) -> impl Iterator<Item = &str> {
-    let others = request.arguments().filter(|it| !is_url(&as_url(it)));
-    others.chain(values_of_option(request, DATA_OPTIONS))
+    request
+        .arguments()
+        .filter(|word| !is_url(&as_url(word)))
+        .chain(values_of_option(request, DATA_OPTIONS))
 }
 
 pub(in crate::crontab) fn is_url(word: &str) -> bool {
@@ -69,10 +72,14 @@ pub(in crate::crontab) fn is_url(word: &str) -> bool {
 
 /// Returns whether a word is a URL whose path ends in a name such as `data.csv` or `cron.php`.
 pub(in crate::crontab) fn names_file(word: &str) -> bool {
-    let url = as_url(word);
-    let address = url.split('?').next().and_then(|it| it.split_once("://"));
-    let name = address.and_then(|(_, rest)| rest.rsplit_once('/'));
-    name.is_some_and(|(_, name)| name.contains('.'))
+    last_path_segment(&as_url(word)).is_some_and(|name| name.contains('.'))
+}
+
+fn last_path_segment(url: &str) -> Option<&str> {
+    let without_query = url.split('?').next()?;
+    let (_scheme, address) = without_query.split_once("://")?;
+    let (_, segment) = address.rsplit_once('/')?;
+    Some(segment)
 }
 
 /// Returns how a word may look after command substitution. A leading substitution is assumed to
@@ -88,8 +95,10 @@ pub(in crate::crontab) fn values_of_option<'a>(
     step: &'a ShellStep,
     options: &'a str,
 ) -> impl Iterator<Item = &'a str> {
-    let with_next = step.arguments().zip(step.arguments().skip(1).chain([""]));
-    with_next.filter_map(|(word, next)| value_of_option(step.program(), options, word, next))
+    let next_words = step.arguments().skip(1).chain([""]);
+    step.arguments()
+        .zip(next_words)
+        .filter_map(|(word, next)| value_of_option(step.program(), options, word, next))
 }
 
 /// Returns what follows one of a program's `options`, if the word has one: the rest of the word, or the next word.
@@ -103,6 +112,7 @@ pub(in crate::crontab) fn value_of_option<'a>(
         let (name, value) = word.split_once('=').unwrap_or((word, next));
         return is_among(options, name).then_some(value);
     }
+
     let letters_with_value = match program {
         "curl" => CURL_LETTERS_WITH_VALUE,
         "wget" => WGET_LETTERS_WITH_VALUE,

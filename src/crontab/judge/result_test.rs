@@ -10,51 +10,77 @@ use crate::crontab::read::steps::{ShellStep, steps};
 /// or the job exits with the program's status.
 pub(super) fn tests_only_its_result(job: &JobLine<'_>) -> bool {
     let steps = steps(&job.tokens);
-    let is_deciding_test = |step: &&ShellStep| step.decides() && may_be_test(step);
-    let tests = Vec::from_iter(steps.iter().filter(is_deciding_test));
+    let tests: Vec<_> = steps.iter().filter(|step| is_deciding_test(step)).collect();
     let Some(first_test) = tests.first() else {
         return false;
     };
     let variables = status_variables(&job.tokens);
-    let reads_status = |test: &&ShellStep| {
-        let mut names = test.arguments().filter_map(variable_name);
-        names.any(|name| variables.contains(&name))
-    };
-    let is_own_program = |test: &ShellStep| role_of_step(&test.without_condition()) == Role::Job;
-    // A request may be the job.
-    let is_message = |step: &ShellStep| reports(step) && role_of_step(step) != Role::Ping;
-    let mut from_first_test = steps.iter().skip_while(|it| !is_deciding_test(it));
-    let decides_about_messages = tests
+
+    let all_test_a_result = tests
         .iter()
-        .all(|it| reads_status(it) || is_own_program(it))
-        && from_first_test.all(is_message);
-    decides_about_messages
-        || (tests.iter().all(reads_status)
-            && exits_with_status_from_before(first_test, job, &steps))
+        .all(|test| reads_status(test, &variables) || is_own_program(test));
+    let mut from_first_test = steps.iter().skip_while(|step| !is_deciding_test(step));
+    if all_test_a_result && from_first_test.all(is_message) {
+        return true;
+    }
+
+    tests.iter().all(|test| reads_status(test, &variables))
+        && exits_with_status_from_before(first_test, job, &steps)
+}
+
+fn is_deciding_test(step: &ShellStep) -> bool {
+    step.decides() && may_be_test(step)
+}
+
+fn reads_status(test: &ShellStep, status_variables: &[&str]) -> bool {
+    test.arguments()
+        .filter_map(variable_name)
+        .any(|name| status_variables.contains(&name))
+}
+
+fn is_own_program(test: &ShellStep) -> bool {
+    role_of_step(&test.without_condition()) == Role::Job
+}
+
+fn is_message(step: &ShellStep) -> bool {
+    // A request may be the job.
+    reports(step) && role_of_step(step) != Role::Ping
 }
 
 /// As in `JOB; s=$?; [ $s = 0 ] && …; exit $s`.
 fn exits_with_status_from_before(test: &ShellStep, job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     let test_start = test.words[0].span.start;
-    let (before, after) =
-        (job.tokens).split_at(job.tokens.partition_point(|it| it.span.start < test_start));
+    let test_position = job
+        .tokens
+        .partition_point(|token| token.span.start < test_start);
+    let (before, after) = job.tokens.split_at(test_position);
+
     let [.., separator, exit, status] = after else {
         return false;
     };
-    // `|| s=$?` only adds another failure.
-    let may_clear = |name: &str, pair: &[ShellToken]| {
-        assignment(&pair[1])
-            .is_some_and(|(it, value)| it == name && !(pair[0].is(&["||"]) && value == "$?"))
-    };
-    let keeps_failure = |name: &str| {
-        name != "?"
-            && status_variables(before).contains(&name)
-            && !after.windows(2).any(|pair| may_clear(name, pair))
-    };
-    separator.is(&[";"])
+    let exits_only_at_end = separator.is(&[";"])
         && exit.text == "exit"
-        && steps.iter().filter(|it| it.is_one_of("exit")).count() == 1
-        && variable_name(&status.text).is_some_and(keeps_failure)
+        && steps.iter().filter(|step| step.is_one_of("exit")).count() == 1;
+    if !exits_only_at_end {
+        return false;
+    }
+
+    let Some(name) = variable_name(&status.text) else {
+        return false;
+    };
+    name != "?" && status_variables(before).contains(&name) && !may_clear_failure(after, name)
+}
+
+/// Returns whether the tokens assign to `variable` in a way that may lose the failure saved in it.
+fn may_clear_failure(tokens: &[ShellToken], variable: &str) -> bool {
+    tokens.windows(2).any(|pair| {
+        let Some((name, value)) = assignment(&pair[1]) else {
+            return false;
+        };
+        // `|| s=$?` only adds another failure.
+        let adds_failure = pair[0].is(&["||"]) && value == "$?";
+        name == variable && !adds_failure
+    })
 }
 
 /// Returns the names of `$?` and of its copies.
@@ -69,7 +95,10 @@ fn status_variables(tokens: &[ShellToken]) -> Vec<&str> {
 }
 
 fn assignment(word: &ShellToken) -> Option<(&str, &str)> {
-    word.text.split_once('=').filter(|_| word.is_assignment())
+    if !word.is_assignment() {
+        return None;
+    }
+    word.text.split_once('=')
 }
 
 fn variable_name(word: &str) -> Option<&str> {

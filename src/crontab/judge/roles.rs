@@ -35,9 +35,11 @@ pub(in crate::crontab) fn role_of_step(step: &ShellStep) -> Role {
     if is_of_shell || is_filter || step.is_one_of("break continue date seq") || is_test(step) {
         return Role::Incidental;
     }
+
     if step.is_one_of("curl wget") && !transfers_file(step) {
         return Role::Ping;
     }
+
     let is_interpreted = step.script() != step.words[0].text;
     if is_own || is_interpreted {
         Role::Job
@@ -64,18 +66,25 @@ fn is_named_after_role(step: &ShellStep) -> bool {
 /// Returns whether a step is a request such as `curl URL/primary`. The role has to be the whole end of the path,
 /// because `…/sync-master-data` is a job.
 pub(in crate::crontab) fn asks_for_role(step: &ShellStep) -> bool {
-    let addresses = step.operands().filter_map(|url| url.split('?').next());
-    let mut paths = addresses.filter_map(|it| it.trim_end_matches('/').rsplit_once('/'));
-    role_of_step(&step.without_condition()) == Role::Ping
-        && paths.any(|(before, name)| {
-            let is_server = before.ends_with('/');
-            let role = name.trim_start_matches("is").trim_start_matches(['-', '_']);
-            !is_server && is_among(ROLES_OF_HOST, &role.to_lowercase())
-        })
+    role_of_step(&step.without_condition()) == Role::Ping && step.operands().any(ends_in_role)
+}
+
+fn ends_in_role(url: &str) -> bool {
+    let address = url.split('?').next().unwrap_or_default();
+    let Some((before, name)) = address.trim_end_matches('/').rsplit_once('/') else {
+        return false;
+    };
+
+    // As in `http://primary`.
+    let is_server = before.ends_with('/');
+    let role = name.trim_start_matches("is").trim_start_matches(['-', '_']);
+    !is_server && is_among(ROLES_OF_HOST, &role.to_lowercase())
 }
 
 fn has_word_in_name(step: &ShellStep, words: &str) -> bool {
-    (step.program().split(['-', '_', '.'])).any(|word| is_among(words, word))
+    step.program()
+        .split(['-', '_', '.'])
+        .any(|word| is_among(words, word))
 }
 
 /// Returns whether a step does no work of its own, but at most sends a message.

@@ -39,6 +39,7 @@ pub(super) fn scripts(
         if step.program() == "cd" {
             directory = step.operands().next().unwrap_or_default();
         }
+
         let path = match step.script() {
             file if file.starts_with(['/', '~', '$']) || directory.is_empty() => file.to_owned(),
             _ if directory.len() > PATH_MAX => continue,
@@ -47,6 +48,7 @@ pub(super) fn scripts(
         if !seen.insert(path.clone()) {
             continue;
         }
+
         let name = path.rsplit('/').next().unwrap_or_default();
         let stem = name.split('.').next().unwrap_or_default().to_owned();
         if let Some(text) = host.read_script(&path, job.user, job.path()) {
@@ -58,22 +60,26 @@ pub(super) fn scripts(
 
 impl ScriptFile {
     fn code(&self) -> impl Iterator<Item = &str> {
-        let lines = self.text.lines();
-        lines.filter(|line| !line.trim_start().starts_with('#'))
+        self.text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with('#'))
     }
 
     /// Returns the part of the host that the script maintains, such as "logs".
     pub(super) fn host_local_subject(&self) -> Option<&'static str> {
-        let mut commands = self.code().filter_map(shell::tokens);
-        commands.find_map(|tokens| probably_local::subject_in_script(&steps(&tokens)))
+        self.code()
+            .filter_map(shell::tokens)
+            .find_map(|tokens| probably_local::subject_in_script(&steps(&tokens)))
     }
 
     /// Returns the program, `pgrep` or `ps`, with which the script looks for a running copy of
     /// itself.
     pub(super) fn search_for_itself(&self) -> Option<&'static str> {
-        let has_own_name = |line: &str| OWN_NAME.iter().any(|form| line.contains(form));
         // The name may be in a variable, so it need not be on the line of the search.
-        let uses_own_name = self.code().any(has_own_name);
+        let uses_own_name = self
+            .code()
+            .any(|line| OWN_NAME.iter().any(|form| line.contains(form)));
+
         self.code().find_map(|line| {
             let program = process_search(line)?;
             // `grep '[n]ightly'` is the usual way to keep grep from finding itself.

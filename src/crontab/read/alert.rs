@@ -43,34 +43,41 @@ pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<
 /// Returns why nobody gets the messages of an entry with `dblock alert`, if the crontab shows that.
 pub(in crate::crontab) fn discarded_alerts(job: &JobLine<'_>) -> Option<Discarded> {
     let rest = after_alert(job)?;
-    let is_command_option = |word: &ShellToken| word.text.split('=').next() == Some("--command");
-    // A substitution may expand to `--command`, and a pipe may lead to a program that delivers the
-    // alerts.
-    let may_deliver = |token: &ShellToken| {
-        is_command_option(token) || token.has_substitution() || token.is(&["|", "|&", ")"])
-    };
-    if rest.iter().any(may_deliver) {
+    if rest.iter().any(may_deliver_alerts) {
         return None;
     }
+
     let before = &job.tokens[..job.tokens.len() - rest.len()];
     let mut own_command = before.iter().rev().take_while(|it| !it.is_control());
     if own_command.any(|word| is_among("chronic cronic", word.file_name())) {
         return Some(Discarded::Chronic);
     }
+
     if let Some(pair) = rest.windows(2).rfind(|pair| pair[0].redirects_output()) {
         return (pair[1].text == "/dev/null").then_some(Discarded::DevNull);
     }
+
     if let Some(why) = mailto_without_recipient(job) {
         return Some(Discarded::Mailto(why));
     }
-    if job
-        .variables
-        .get("MAILTO")
-        .is_some_and(|list| list.contains('$'))
+    if let Some(list) = job.variables.get("MAILTO")
+        && list.contains('$')
     {
         return Some(Discarded::VariableInMailto);
     }
-    (job.head.split_whitespace().next_back() == Some("-n")).then_some(Discarded::MailOnlyOnFailure)
+
+    if job.head.split_whitespace().next_back() == Some("-n") {
+        return Some(Discarded::MailOnlyOnFailure);
+    }
+    None
+}
+
+/// Returns whether a token after `dblock alert` may send the alerts by other means than cron's mail.
+fn may_deliver_alerts(token: &ShellToken) -> bool {
+    let is_command_option = token.text.split('=').next() == Some("--command");
+    // A substitution may expand to `--command`, and a pipe may lead to a program that delivers the
+    // alerts.
+    is_command_option || token.has_substitution() || token.is(&["|", "|&", ")"])
 }
 
 /// Returns the tokens that follow `dblock alert`.

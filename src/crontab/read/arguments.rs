@@ -32,6 +32,16 @@ pub(in crate::crontab) struct RunOption {
 }
 
 impl RunOption {
+    fn without_value(definition: &'static Arg, span: Range<usize>) -> Self {
+        Self {
+            name: definition.get_long().unwrap_or_default(),
+            value: None,
+            is_connection: cli::is_connection(definition),
+            span,
+            joined: String::new(),
+        }
+    }
+
     /// Returns the option as written in `text`, without the rest of its cluster: `-k a` for
     /// `-qk a`.
     pub(in crate::crontab) fn alone(&self, text: &str) -> String {
@@ -44,11 +54,13 @@ impl RunOption {
     /// Returns the text for this option's span that replaces the option and keeps the rest of its
     /// cluster.
     pub(in crate::crontab) fn replaced_by(&self, replacement: &str) -> String {
-        match &*self.joined {
+        if self.span.is_empty() {
             // An option with an empty span is a flag without a value, so it needs no change.
-            _ if self.span.is_empty() => String::new(),
-            "" => replacement.to_owned(),
-            joined => format!("-{joined} {replacement}"),
+            String::new()
+        } else if self.joined.is_empty() {
+            replacement.to_owned()
+        } else {
+            format!("-{} {replacement}", self.joined)
         }
     }
 }
@@ -65,15 +77,11 @@ pub(super) fn run_options(
         tokens = rest;
         let (mut flags, mut value) = look_up_options(&token.text).ok_or(token)?;
         let definition = flags.pop().ok_or(token)?;
-        let option = |definition: &'static Arg, span| RunOption {
-            name: definition.get_long().unwrap_or_default(),
-            value: None,
-            is_connection: cli::is_connection(definition),
-            span,
-            joined: String::new(),
-        };
-        let nowhere = token.span.start..token.span.start;
-        options.extend(flags.iter().map(|flag| option(flag, nowhere.clone())));
+        for flag in &flags {
+            let empty_span = token.span.start..token.span.start;
+            options.push(RunOption::without_value(flag, empty_span));
+        }
+
         let mut span = token.span.clone();
         if value.is_none()
             && definition.get_action().takes_values()
@@ -84,10 +92,11 @@ pub(super) fn run_options(
             value = Some(next.text.clone());
             span.end = next.span.end;
         }
+
         options.push(RunOption {
             value,
             joined: flags.iter().filter_map(|flag| flag.get_short()).collect(),
-            ..option(definition, span)
+            ..RunOption::without_value(definition, span)
         });
     }
     Ok((options, tokens))
@@ -108,12 +117,14 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
     let arguments = RawArgs::new([word]);
     let argument = arguments.next(&mut arguments.cursor())?;
     let text = |value: &OsStr| value.to_string_lossy().into_owned();
+
     if let Some((name, value)) = argument.to_long() {
         let definition = run
             .get_arguments()
             .find(|option| option.get_long() == name.ok())?;
         return Some((vec![definition], value.map(text)));
     }
+
     let mut letters = argument.to_short()?;
     let mut definitions = Vec::new();
     while let Some(letter) = letters.next_flag() {
@@ -122,9 +133,12 @@ fn look_up_options(word: &str) -> Option<(Vec<&'static Arg>, Option<String>)> {
             .get_arguments()
             .find(|option| option.get_short() == Some(letter))?;
         definitions.push(definition);
+
         if definition.get_action().takes_values() {
-            let value = letters.next_value_os().map(text);
-            let value = value.map(|value| value.strip_prefix('=').unwrap_or(&value).to_owned());
+            let value = letters
+                .next_value_os()
+                .map(text)
+                .map(|value| value.strip_prefix('=').unwrap_or(&value).to_owned());
             return Some((definitions, value));
         }
     }
@@ -136,9 +150,14 @@ pub(in crate::crontab) fn are_for_dblock(arguments: &[ShellToken]) -> bool {
     let Some(first) = arguments.first() else {
         return false;
     };
-    let is_near =
-        |command: &Command| strsim::damerau_levenshtein(command.get_name(), &first.text) <= 1;
-    first.text.starts_with('-') || DBLOCK.get_subcommands().any(is_near)
+    first.text.starts_with('-') || resembles_subcommand(&first.text)
+}
+
+/// Returns whether a word is one of dblock's commands, with at most one typo.
+fn resembles_subcommand(word: &str) -> bool {
+    DBLOCK
+        .get_subcommands()
+        .any(|command| strsim::damerau_levenshtein(command.get_name(), word) <= 1)
 }
 
 /// Returns the position of dblock in a command that starts it, for whatever purpose.

@@ -28,12 +28,14 @@ pub(in crate::crontab) fn random_delay(tokens: &[ShellToken]) -> Option<Delay> {
     let [sleep, time, operator, _, ..] = tokens else {
         return None;
     };
+
     let is_random = ["RANDOM", "shuf", "jot"]
         .iter()
         .any(|source| time.text.contains(source));
     if sleep.file_name() != "sleep" || !is_random || !operator.is(&[";", "&&"]) {
         return None;
     }
+
     Some(Delay {
         token_count: 3,
         longest: longest_sleep(&time.text),
@@ -42,8 +44,10 @@ pub(in crate::crontab) fn random_delay(tokens: &[ShellToken]) -> Option<Delay> {
 
 /// Returns an upper bound for the argument of `sleep`: the sum of the products of its numbers.
 fn longest_sleep(time: &str) -> Duration {
-    let terms = time.split('+').map(greatest_value);
-    let sum = terms.fold(0, u64::saturating_add);
+    let sum = time
+        .split('+')
+        .map(greatest_value)
+        .fold(0, u64::saturating_add);
     let seconds_per_unit = match time.chars().last() {
         Some('m') => 60,
         Some('h') => 3600,
@@ -54,11 +58,12 @@ fn longest_sleep(time: &str) -> Duration {
 
 /// Returns an upper bound for one term of a sum.
 fn greatest_value(term: &str) -> u64 {
-    let numbers = term.split(|c: char| !c.is_ascii_digit());
-    let numbers = numbers.filter_map(|digits| digits.parse::<u64>().ok());
-    let product = numbers
+    let product = term
+        .split(|c: char| !c.is_ascii_digit())
+        .filter_map(|digits| digits.parse::<u64>().ok())
         .filter(|number| *number > 0)
         .fold(1, u64::saturating_mul);
+
     // In `RANDOM % 60`, the modulus is the bound.
     if term.contains("RANDOM") && !term.contains('%') {
         product.saturating_mul(RANDOM_MAX)
@@ -89,7 +94,8 @@ pub(in crate::crontab) fn through_shell(job: &JobLine<'_>, tokens: &[ShellToken]
         // On the other days the test fails, which must not count as a failure of the job.
         Some(and) => {
             let test = &job.command[tokens[0].span.start..tokens[and].span.start];
-            format!("! {test}|| {{{}; }}", &job.command[tokens[and].span.end..])
+            let work = &job.command[tokens[and].span.end..];
+            format!("! {test}|| {{{work}; }}")
         }
         None => text.to_owned(),
     };
@@ -108,18 +114,19 @@ pub(in crate::crontab) fn in_background(job: &JobLine<'_>) -> String {
 
 /// Returns `FIRST && SECOND`, with brackets where they are needed.
 pub(in crate::crontab) fn one_after_the_other(first: &str, second: &str) -> String {
-    let as_one_command = |command: &str| {
-        let tokens = shell::tokens(command).unwrap_or_default();
-        if tokens.iter().any(|token| token.is(&[";", "&", "||"])) {
-            format!("( {command} )")
-        } else {
-            command.to_owned()
-        }
-    };
     if second.trim().is_empty() {
         return first.to_owned();
     }
     format!("{} && {}", as_one_command(first), as_one_command(second))
+}
+
+fn as_one_command(command: &str) -> String {
+    let tokens = shell::tokens(command).unwrap_or_default();
+    if tokens.iter().any(|token| token.is(&[";", "&", "||"])) {
+        format!("( {command} )")
+    } else {
+        command.to_owned()
+    }
 }
 
 pub(in crate::crontab) fn is_built_in(name: &str) -> bool {
@@ -151,6 +158,7 @@ pub(in crate::crontab) fn script_of_conversion(job: &JobLine<'_>, command: &str)
     let [shell, option, script] = &shell::tokens(command)?[..] else {
         return None;
     };
+
     let written = |token: &ShellToken| &command[token.span.clone()];
     if written(shell) != shell_word(job) || written(option) != "-c" {
         return None;
@@ -165,10 +173,9 @@ pub(in crate::crontab) fn date_test(tokens: &[ShellToken]) -> Option<usize> {
     let [operator, first_word, ..] = rest else {
         return None;
     };
+
     let is_test = ["[", "[[", "test"].contains(&&*test.first()?.text);
-    let asks_date =
-        |word: &ShellToken| word.kind == TokenKind::Expanded && word.text.contains("date ");
-    let tests_date = is_test && test.iter().any(asks_date);
+    let tests_date = is_test && test.iter().any(expands_date);
     let is_spaced_and = operator.is(&["&&"]) && first_word.span.start > operator.span.end;
     let is_one_job = rest
         .iter()
@@ -176,19 +183,24 @@ pub(in crate::crontab) fn date_test(tokens: &[ShellToken]) -> Option<usize> {
     (tests_date && is_spaced_and && is_one_job).then_some(position)
 }
 
+fn expands_date(word: &ShellToken) -> bool {
+    word.kind == TokenKind::Expanded && word.text.contains("date ")
+}
+
 /// Returns whether a simple command only prepares for the next one, or decides whether it runs.
 pub(in crate::crontab) fn is_preparation(command: &[ShellToken]) -> bool {
     const NAMES: &str = "cd test [ [[ sleep . source export set umask ulimit mkdir true : if then ! \
          command pgrep mountpoint";
-    let mut words = command.iter().skip_while(|word| word.is_assignment());
-    let name = words.next().map(ShellToken::file_name);
-    name.is_none_or(|name| is_among(NAMES, name))
+
+    let program = command.iter().find(|word| !word.is_assignment());
+    program.is_none_or(|program| is_among(NAMES, program.file_name()))
 }
 
 /// Splits a command at its control operators.
 pub(super) fn simple_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
-    let commands = tokens.split(ShellToken::is_control);
-    commands.filter(|command| !command.is_empty())
+    tokens
+        .split(ShellToken::is_control)
+        .filter(|command| !command.is_empty())
 }
 
 /// Returns the simple commands that do more than prepare for others.

@@ -33,6 +33,7 @@ pub(in crate::crontab) fn options_in_comment(
     if job.is_skipped() {
         return Ok(Vec::new());
     }
+
     let text = job.directive.unwrap_or_default();
     let fail = |what: &str| {
         job.note(format!(
@@ -44,10 +45,12 @@ pub(in crate::crontab) fn options_in_comment(
     if let Some(word) = rest.first() {
         return Err(fail(&word.text));
     }
-    let written = options.into_iter().map(|option| {
+
+    let mut written = Vec::new();
+    for option in options {
         // A comment may have a `%` with or without its backslash.
         let unescaped = option.alone(text).replace("\\%", "%");
-        (option.name, job.escaped(&unescaped))
-    });
-    Ok(written.collect())
+        written.push((option.name, job.escaped(&unescaped)));
+    }
+    Ok(written)
 }

@@ -18,31 +18,43 @@ pub(in crate::crontab) fn expanded_arguments(
     if !sees_variables_of_crontab(job, call) {
         return arguments.to_vec();
     }
-    let words_of = |word: &ShellToken| {
-        let text = with_values(job.written(word), |name| job.variables.get(name));
-        let words = text.and_then(|text| shell::tokens(&text));
-        words.unwrap_or_else(|| vec![word.clone()])
-    };
-    arguments.iter().flat_map(words_of).collect()
+
+    let mut expanded = Vec::new();
+    for word in arguments {
+        if let Some(text) = with_values(job.written(word), |name| job.variables.get(name))
+            && let Some(words) = shell::tokens(&text)
+        {
+            expanded.extend(words);
+        } else {
+            expanded.push(word.clone());
+        }
+    }
+    expanded
 }
 
 /// Returns whether a call is certain to get the variables as the crontab has them.
 pub(in crate::crontab) fn sees_variables_of_crontab(job: &JobLine<'_>, call: &ShellStep) -> bool {
     // The words of a call within `sh -c` are not among the line's own tokens.
-    let position = |word: &ShellToken| {
-        let at = job
-            .tokens
-            .partition_point(|it| it.span.start < word.span.start);
-        (job.tokens.get(at) == Some(word)).then_some(at)
-    };
-    let Some(positions) = Option::<Vec<_>>::from_iter(call.words.iter().map(position)) else {
-        return false;
-    };
+    let mut positions = Vec::new();
+    for word in &call.words {
+        let Some(at) = position_in_line(job, word) else {
+            return false;
+        };
+        positions.push(at);
+    }
+
     let shell = job.shell().rsplit('/').next().unwrap_or_default();
     let is_passed_on = job.format != Format::Busybox;
     let may_be_overridden =
         job.variable("BASH_ENV").is_some() || may_change_settings(&job.tokens[..positions[0]]);
     is_among(SHELLS, shell) && is_passed_on && !may_be_overridden
+}
+
+fn position_in_line(job: &JobLine<'_>, word: &ShellToken) -> Option<usize> {
+    let at = job
+        .tokens
+        .partition_point(|token| token.span.start < word.span.start);
+    (job.tokens.get(at) == Some(word)).then_some(at)
 }
 
 /// Returns a word, as it is written, with quoted values in place of its variables. Returns `None` if it
@@ -84,11 +96,14 @@ fn split_name(text: &str) -> Option<(&str, &str)> {
 
 /// Quotes all of a value but its blanks, at which the shell splits it.
 fn quoted_fields(value: &str) -> String {
-    let quote = |field: &str| match field {
-        "" => String::new(),
-        _ => quoted(field),
-    };
-    Vec::from_iter(value.split(BLANKS).map(quote)).join(" ")
+    value
+        .split(BLANKS)
+        .map(|field| match field {
+            "" => String::new(),
+            _ => quoted(field),
+        })
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[cfg(test)]

@@ -52,14 +52,18 @@ impl JobLine<'_> {
 
     /// Returns the time zone in a variable. BusyBox's crond neither obeys one nor passes it on.
     pub(in crate::crontab) fn zone(&self, variable: &str) -> Option<&str> {
+        if self.format == Format::Busybox {
+            return None;
+        }
         self.variable(variable)
-            .filter(|_| self.format != Format::Busybox)
     }
 
     /// Returns the value of `CRON_TZ`, if that has no effect.
     pub(in crate::crontab) fn ignored_cron_tz(&self) -> Option<&str> {
+        if self.zone("CRON_TZ").is_some() {
+            return None;
+        }
         self.variable("CRON_TZ")
-            .filter(|_| self.zone("CRON_TZ").is_none())
     }
 
     pub(in crate::crontab) fn is_skipped(&self) -> bool {
@@ -84,8 +88,10 @@ impl JobLine<'_> {
 
     /// Returns the text after a `%`, which cron gives to the job as its input.
     pub(in crate::crontab) fn input(&self) -> &str {
-        let input = self.tail.split_once('%').map_or("", |(_, input)| input);
-        input.trim_end_matches(['\r', '\n'])
+        match self.tail.split_once('%') {
+            Some((_, input)) => input.trim_end_matches(['\r', '\n']),
+            None => "",
+        }
     }
 
     /// Returns a token as the line has it, with its quotes.
@@ -115,20 +121,27 @@ impl<'a> JobLine<'a> {
         if !rest.starts_with(|c: char| c.is_ascii_digit() || "*@~".contains(c)) {
             return Err("this is neither a job, a variable nor a comment");
         }
+
         let field_count = if rest.starts_with('@') { 1 } else { 5 };
         let fields = Vec::from_iter((0..field_count).map(|_| next_word(&mut rest))).join(" ");
-        let user = (format == Format::System).then(|| next_word(&mut rest));
+        let user = match format {
+            Format::System => Some(next_word(&mut rest)),
+            Format::User | Format::Busybox => None,
+        };
+
         // With this option, cronie sends mail only after a failure.
         if let Some(after) = rest.strip_prefix("-n")
             && after.starts_with(BLANKS)
         {
             rest = after.trim_start_matches(BLANKS);
         }
+
         let (tokens, cut) = read_command(rest, format)?;
         let end = tokens.last().ok_or("the job has no command")?.span.end;
         if rest.starts_with('*') {
             return Err("a job has five time fields, and this one has more");
         }
+
         let (head, after) = whole.split_at(content.len() - rest.len());
         let (command, tail) = after.split_at(end);
         Ok(Self {
@@ -170,6 +183,7 @@ fn read_command(
         let command = text.split('#').next().unwrap_or_default();
         return Ok((shell::tokens(command).ok_or(unclosed)?, None));
     }
+
     let (command, input) = text.split_at(first_percent(text).unwrap_or(text.len()));
     let Some(tokens) = shell::tokens(command) else {
         // Such a line works only under BusyBox. Taken whole, it goes on working there.

@@ -42,12 +42,14 @@ impl<'a> Launch<'a> {
         if may_change_settings(locked.before) || locked.program.has_substitution() {
             return None;
         }
+
         // After a `cd`, a relative path does not begin in the user's home.
         let has_moved = locked.before.iter().any(|word| word.text == "cd");
         let is_unknown_path = |path: &str| has_moved && !path.starts_with('/');
         if locked.program.text.contains('/') && is_unknown_path(&locked.program.text) {
             return None;
         }
+
         let mut words = Vec::new();
         for option in locked.options.iter().filter(|option| option.is_connection) {
             let value = option.value.as_deref();
@@ -59,10 +61,16 @@ impl<'a> Launch<'a> {
                 return None;
             }
             words.push(format!("--{}", option.name));
-            words.extend(option.value.clone());
+            if let Some(value) = value {
+                words.push(value.to_owned());
+            }
         }
-        let ttl = locked.value("ttl").filter(|ttl| !needs_shell(ttl));
-        words.extend(ttl.map(|ttl| format!("--ttl={ttl}")));
+        if let Some(ttl) = locked.value("ttl")
+            && !needs_shell(ttl)
+        {
+            words.push(format!("--ttl={ttl}"));
+        }
+
         Self::with_options(job, &locked.program.text, words)
     }
 
@@ -99,6 +107,7 @@ impl<'a> Launch<'a> {
             store = args.store;
             ttl = Some(args.lock.ttl);
         }
+
         Some(Self {
             user: job.user,
             program: program.to_owned(),
@@ -120,8 +129,8 @@ impl<'a> Launch<'a> {
     }
 
     fn passed_on(&self, prefixes: &[&'static str]) -> Vec<(&'a str, &'a str)> {
-        let variables = prefixes.iter();
-        variables
+        prefixes
+            .iter()
             .flat_map(|prefix| self.variables.starting_with(prefix))
             .filter(|(name, _)| self.format != Format::Busybox || OF_BUSYBOX.contains(name))
             .collect()
@@ -132,16 +141,9 @@ impl<'a> Launch<'a> {
     /// count too.
     pub(crate) fn identity(&self, has_password_command: bool) -> String {
         let others = has_password_command.then(|| self.variables.digest());
-        format!(
-            "{:?}",
-            (
-                self.user,
-                &self.program,
-                &self.store,
-                self.settings(),
-                others
-            )
-        )
+        let settings = self.settings();
+        let identity = (self.user, &self.program, &self.store, settings, others);
+        format!("{identity:?}")
     }
 
     /// Returns the database clients' password variables, such as `PGPASSWORD`, that reach dblock.
@@ -150,8 +152,12 @@ impl<'a> Launch<'a> {
         if !self.passed_on(&["DBLOCK_PASSWORD"]).is_empty() {
             return Vec::new();
         }
-        let names = self.passed_on(&PASSWORDS).into_iter().map(|(name, _)| name);
-        names.filter(|name| PASSWORDS.contains(name)).collect()
+
+        self.passed_on(&PASSWORDS)
+            .into_iter()
+            .map(|(name, _)| name)
+            .filter(|name| PASSWORDS.contains(name))
+            .collect()
     }
 
     /// Returns a setting of dblock that the crontab has, and that its cron does not pass on.
@@ -159,16 +165,20 @@ impl<'a> Launch<'a> {
         if self.format != Format::Busybox {
             return None;
         }
-        let is_replaced = |name: &str| match name {
+
+        self.variables
+            .starting_with("DBLOCK_")
+            .into_iter()
+            .find(|(name, value)| !value.is_empty() && !self.has_option_in_place_of(name))
+            .map(|(name, _)| name)
+    }
+
+    fn has_option_in_place_of(&self, variable: &str) -> bool {
+        match variable {
             "DBLOCK_URL" => self.store.url.is_some() || self.store.local,
             "DBLOCK_CONFIG" => self.store.config.is_some(),
             _ => false,
-        };
-        let settings = self.variables.starting_with("DBLOCK_").into_iter();
-        let mut names = settings
-            .filter(|(_, value)| !value.is_empty())
-            .map(|(name, _)| name);
-        names.find(|name| !is_replaced(name))
+        }
     }
 }
 
@@ -184,8 +194,10 @@ pub(super) fn may_change_settings(before: &[ShellToken]) -> bool {
 
 fn keeps_settings(command: &[ShellToken]) -> bool {
     const PROGRAMS: &str = "cd chronic flock ionice nice nohup sleep timeout";
-    let changes = |word: &ShellToken| {
-        word.is_assignment() || is_among("doas env runuser su sudo", word.file_name())
-    };
-    is_among(PROGRAMS, command[0].file_name()) && !command.iter().any(changes)
+
+    is_among(PROGRAMS, command[0].file_name()) && !command.iter().any(changes_user_or_variables)
+}
+
+fn changes_user_or_variables(word: &ShellToken) -> bool {
+    word.is_assignment() || is_among("doas env runuser su sudo", word.file_name())
 }

@@ -28,6 +28,7 @@ pub(in crate::crontab) fn calls_of_dblock(job: &JobLine<'_>, named: &NamedKeys) 
         Some(locked) if locked.is_converted(job, named) => locked.program.file_name(),
         _ => "dblock",
     };
+
     let mut calls = steps(&job.tokens);
     if let Some(locked) = &locked {
         // The job may be a second dblock.
@@ -60,15 +61,18 @@ impl<'a> Locked<'a> {
         if run.text != "run" {
             return None;
         }
+
         let (options, mut rest) = run_options(rest).ok()?;
         if rest.first().is_some_and(|token| token.text == "--") {
             rest = &rest[1..];
         }
+
         let word_count = rest.iter().take_while(|token| token.is_word()).count();
         let (command, after) = rest.split_at(word_count);
         if command.is_empty() {
             return None;
         }
+
         Some(Self {
             before,
             program,
@@ -93,10 +97,8 @@ impl<'a> Locked<'a> {
 
     /// Returns whether each start of the line reaches dblock.
     pub(super) fn is_unconditional(&self) -> bool {
-        let is_test = |command: &[ShellToken]| {
-            ["test", "[", "[[", "if", "!"].contains(&command[0].file_name())
-        };
-        !simple_commands(self.before).any(is_test)
+        const TESTS: [&str; 5] = ["test", "[", "[[", "if", "!"];
+        !simple_commands(self.before).any(|command| TESTS.contains(&command[0].file_name()))
     }
 
     pub(in crate::crontab) fn runs_once(&self) -> bool {
@@ -105,9 +107,17 @@ impl<'a> Locked<'a> {
 
     /// Returns whether cron alone might run the job more often on one host than dblock does.
     pub(in crate::crontab) fn may_skip_starts(&self, job: &JobLine<'_>) -> bool {
-        let is_always_due =
-            |every| matches!(Times::of(job), Ok(Some(times)) if times.are_all_due(every));
-        self.runs_once() || !self.value("every").is_none_or(is_always_due)
+        if self.runs_once() {
+            return true;
+        }
+        let Some(every) = self.value("every") else {
+            return false;
+        };
+
+        match Times::of(job) {
+            Ok(Some(times)) => !times.are_all_due(every),
+            Ok(None) | Err(_) => true,
+        }
     }
 
     /// Returns whether a conversion has written the line.
@@ -118,10 +128,12 @@ impl<'a> Locked<'a> {
     ) -> bool {
         let is_ours = |key| looks_generated(key) || named_keys.contains(key);
         let has_our_key = job.directive.is_some() || self.value("key").is_some_and(is_ours);
+
         // A conversion leaves nothing outside the lock, except for a random delay.
         let delay_tokens = random_delay(&job.tokens).map_or(0, |delay| delay.token_count);
         let begins_with_dblock = self.before.is_empty() || self.before.len() == delay_tokens;
         let locks_everything = begins_with_dblock && self.after.is_empty();
+
         has_our_key && self.option("every").is_some() && locks_everything
     }
 
@@ -142,10 +154,11 @@ impl<'a> Locked<'a> {
         &self,
         job: &JobLine<'_>,
     ) -> Option<LineNote> {
-        let operator = self
+        let token = self
             .unprotected_before()
             .or_else(|| self.unprotected_after())?;
-        let operator = job.written(operator);
+        let operator = job.written(token);
+
         // Without pipefail, dblock would take the status of the pipe's last command for the job's.
         let has_pipe = job.tokens.iter().any(|token| token.is(&["|", "|&"]));
         let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
@@ -153,9 +166,13 @@ impl<'a> Locked<'a> {
             "the {operator} is outside the lock, so it acts on every host; put the whole command \
              into {shell} -c '…' after --"
         );
+
         // Under the lock, a host that fails the check would use up the run.
-        let may_have_check = |word: &ShellToken| word.is(&["&&", "||"]) || word.text == "if";
-        if self.before.iter().any(may_have_check) {
+        let may_have_check = self
+            .before
+            .iter()
+            .any(|word| word.is(&["&&", "||"]) || word.text == "if");
+        if may_have_check {
             text += ", unless a part of it checks the host (see CHECKS OF THE HOST in \
                      'man dblock-crontab')";
         }

@@ -38,17 +38,31 @@ pub(in crate::crontab) fn names_of(
     tokens: &[ShellToken],
     has_password: fn(&str) -> bool,
 ) -> (String, Option<String>) {
-    // As in `php cron.php?key=SECRET`, where the query is part of the program's name.
-    let without_query = |token: &ShellToken| match token.text.split_once('?') {
+    let safe_tokens: Vec<_> = tokens
+        .iter()
+        .map(|token| without_secret_query(token, has_password))
+        .collect();
+    let name = name_of(&safe_tokens);
+    let name_with_query = name_of(tokens);
+
+    let former = match name_with_password(tokens) {
+        Some(former) => Some(former),
+        None if name_with_query != name => Some(name_with_query),
+        None => None,
+    };
+    (name, former)
+}
+
+/// Cuts the query off a word that has a password. In `php cron.php?key=SECRET`, the query would
+/// otherwise be part of the program's name.
+fn without_secret_query(token: &ShellToken, has_password: fn(&str) -> bool) -> ShellToken {
+    match token.text.split_once('?') {
         Some((path, _)) if has_password(&token.text) => ShellToken {
             text: path.to_owned(),
             ..token.clone()
         },
         _ => token.clone(),
-    };
-    let name = name_of(&Vec::from_iter(tokens.iter().map(without_query)));
-    let with_query = Some(name_of(tokens)).filter(|former| *former != name);
-    (name, name_with_password(tokens).or(with_query))
+    }
 }
 
 /// Returns a generated key. The checksum covers everything that distinguishes the job from others.
@@ -59,17 +73,19 @@ pub(in crate::crontab) fn key(name: &str, checksum: u32) -> String {
 /// Returns a key for a line that people write by hand. It outlasts a new release directory, and
 /// does not look generated, so that no conversion takes the line for its own.
 pub(in crate::crontab) fn fixed_key(name: &str, command: &str) -> String {
-    let parts = command.split_inclusive(['/', ' ']);
-    let lasting = String::from_iter(parts.filter(|part| !has_date(part)));
-    let checksum = crc32fast::hash(lasting.as_bytes());
+    let without_dates: String = command
+        .split_inclusive(['/', ' '])
+        .filter(|part| !has_date(part))
+        .collect();
+    let checksum = crc32fast::hash(without_dates.as_bytes());
     format!("{name}.{:0CHECKSUM_DIGITS$x}", checksum & 0xffff)
 }
 
 /// Returns whether a name has a date such as 20270105 or 2027-01-05 in it.
 pub(in crate::crontab) fn has_date(name: &str) -> bool {
-    let name = name.replace(['-', '_', '.'], "");
-    let mut numbers = name.split(|letter: char| !letter.is_ascii_digit());
-    numbers.any(|digits| digits.len() >= 8 && digits.starts_with("20"))
+    name.replace(['-', '_', '.'], "")
+        .split(|letter: char| !letter.is_ascii_digit())
+        .any(|digits| digits.len() >= 8 && digits.starts_with("20"))
 }
 
 pub(in crate::crontab) fn looks_generated(key: &str) -> bool {
@@ -78,13 +94,14 @@ pub(in crate::crontab) fn looks_generated(key: &str) -> bool {
 
 /// Returns the name in a generated key, and any other key as it is.
 pub(crate) fn without_checksum(key: &str) -> &str {
-    let is_checksum = |text: &str| {
-        text.len() == CHECKSUM_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
-    };
     match key.rsplit_once('-') {
         Some((name, checksum)) if is_checksum(checksum) => name,
         _ => key,
     }
+}
+
+fn is_checksum(text: &str) -> bool {
+    text.len() == CHECKSUM_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Returns the name for a simple command: that of its program, and up to two of its arguments.
@@ -95,15 +112,20 @@ fn name_of_command(command: &[ShellToken]) -> String {
     let Some((program, arguments)) = words[start.unwrap_or(0)..].split_first() else {
         return "job".to_owned();
     };
-    let arguments = arguments
+
+    let safe_arguments = arguments
         .iter()
         .take_while(|word| is_safe_in_name(word))
-        .take(2);
-    let parts = [stem(&program.text)]
+        .take(2)
+        .map(|word| &*word.text);
+    let parts: Vec<_> = [stem(&program.text)]
         .into_iter()
-        .chain(arguments.map(|word| &*word.text));
-    let parts = parts.flat_map(|part| part.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'));
-    let mut name = Vec::from_iter(parts.filter(|part| !part.is_empty())).join("-");
+        .chain(safe_arguments)
+        .flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'))
+        .filter(|part| !part.is_empty())
+        .collect();
+
+    let mut name = parts.join("-");
     name.truncate(NAME_MAX);
     match name.trim_end_matches('-') {
         "" => "job".to_owned(),
@@ -117,6 +139,7 @@ fn only_starts_program(word: &ShellToken, before: &[ShellToken]) -> bool {
     if is_option(word) {
         return true;
     }
+
     let previous_operand = before.iter().rfind(|earlier| !is_option(earlier));
     let is_lock_file = previous_operand.is_some_and(|operand| operand.file_name() == "flock");
     // As in `uv run` and `poetry run`.

@@ -33,8 +33,13 @@ pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[
     let reader = commands.next()?;
     let end = writer.last()?.span.end;
     let operator = tokens.iter().find(|token| token.span.start >= end)?;
+
     let prints = is_among("echo printf yes", writer[0].file_name()) && writer.len() > 1;
-    (prints && operator.is(&["|"]) && reads_password(reader)).then_some((writer, reader))
+    if prints && operator.is(&["|"]) && reads_password(reader) {
+        Some((writer, reader))
+    } else {
+        None
+    }
 }
 
 /// Returns a text that quotes a command, with `***` in place of a password that it pipes in.
@@ -48,6 +53,7 @@ pub(in crate::crontab) fn without_piped_password(
     if passwords.len() > PASSWORDS_MAX {
         return "***".to_owned();
     }
+
     let mut text = text.to_owned();
     for words in passwords {
         // Within `sh -c '…'`, a quote is written differently.
@@ -65,6 +71,7 @@ fn collect_passwords(command: &str, tokens: &[ShellToken], depth: u8, passwords:
         let end = rest.last().unwrap_or(first).span.end;
         passwords.push(command[first.span.start..end].to_owned());
     }
+
     // Under the lock, the whole pipe is one word: the argument of `sh -c`.
     for script in tokens {
         if depth < DEPTH_MAX
@@ -81,8 +88,7 @@ fn reads_password(command: &[ShellToken]) -> bool {
     if is_sudo_reading_input(command) {
         return true;
     }
-    let steps = steps(command);
-    steps
+    steps(command)
         .first()
         .is_some_and(|step| has_implicit_option(step) || has_explicit_option(step))
 }

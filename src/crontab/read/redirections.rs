@@ -11,13 +11,17 @@ pub(crate) fn file_for_errors(command: &str) -> Option<String> {
     let call = shell_call(&shell::tokens(command)?)?;
     let tokens = shell::tokens(&call.script.text)?;
     let list = syntax::parse(&tokens)?;
+
     let pipelines = list.iter().flat_map(|and_or| &and_or.pipelines);
     let mut file = None;
     for command in pipelines.flat_map(|pipeline| &pipeline.commands) {
         if !is_preparation(command.tokens) {
             // The redirections of a group follow its last operator.
             let end = command.tokens.rsplit(ShellToken::is_control).next()?;
-            file = file.or(Some(of_simple_command(end)?));
+            let error_file = of_simple_command(end)?;
+            if file.is_none() {
+                file = Some(error_file);
+            }
         }
     }
     file.map(str::to_owned)
@@ -30,7 +34,9 @@ fn of_simple_command(tokens: &[ShellToken]) -> Option<&str> {
         .windows(2)
         .filter(|pair| pair[0].kind == TokenKind::Redirection)
     {
-        match (pair[0].descriptor, &*pair[0].text, &*pair[1].text) {
+        let operator = &pair[0];
+        let target = &*pair[1].text;
+        match (operator.descriptor, &*operator.text, target) {
             (None | Some(1), ">" | ">>", file) => output = Some(file),
             (Some(2), ">" | ">>", file) => errors = Some(file),
             (Some(2), ">&", "1") => errors = output,
@@ -42,9 +48,12 @@ fn of_simple_command(tokens: &[ShellToken]) -> Option<&str> {
             _ => {}
         }
     }
+
     // Output to `/dev/stdout` or `/dev/stderr` still reaches dblock.
-    let is_elsewhere = |file: &&str| !file.starts_with("/dev/std");
-    output.filter(is_elsewhere).and(errors.filter(is_elsewhere))
+    if output?.starts_with("/dev/std") || errors?.starts_with("/dev/std") {
+        return None;
+    }
+    errors
 }
 
 #[cfg(test)]

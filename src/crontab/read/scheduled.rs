@@ -36,17 +36,22 @@ pub(in crate::crontab) fn scheduled<'a>(
     let mut jobs: Vec<Vec<ScheduledLine<'a>>> = Vec::new();
     let mut index_by_identity = HashMap::new();
     for job in &table.jobs {
-        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some());
-        let Some(locked) = locked else { continue };
+        let Some(locked) = locked_with_every(job) else {
+            continue;
+        };
         let Some(mut times) = times_of(job)? else {
             continue;
         };
         if let Some(delay) = random_delay(&job.tokens) {
             times = times.delayed(delay.longest.min(durations::FOREVER));
         }
-        let key_in_comment = named_key(job).filter(|_| !job.is_directive_stray);
-        let key = key_in_comment.or(locked.value("key").map(str::to_owned));
+
+        let key = match named_key(job) {
+            Some(key) if !job.is_directive_stray => Some(key),
+            _ => locked.value("key").map(str::to_owned),
+        };
         let identity = (key, locked.identity());
+
         let index = *index_by_identity.entry(identity).or_insert(jobs.len());
         if index == jobs.len() {
             jobs.push(Vec::new());
@@ -54,6 +59,10 @@ pub(in crate::crontab) fn scheduled<'a>(
         jobs[index].push(ScheduledLine { job, locked, times });
     }
     Ok(jobs)
+}
+
+fn locked_with_every<'a>(job: &'a JobLine<'_>) -> Option<Locked<'a>> {
+    Locked::of(job).filter(|locked| locked.option("every").is_some())
 }
 
 impl ScheduledLine<'_> {
@@ -70,6 +79,7 @@ impl ScheduledLine<'_> {
         if is_set_by_comment || !is_known {
             return None;
         }
+
         let right = times::every(self.job, lines.iter().map(|line| &line.times));
         if given == right || times::fits(&right, given, self.locked.value("grace")) {
             return None;
@@ -80,10 +90,8 @@ impl ScheduledLine<'_> {
     /// Returns the beginning of its `--every`, if that repeats a `CRON_TZ` which BusyBox ignores.
     pub(in crate::crontab) fn ignored_zone(&self) -> Option<String> {
         let zone = format!("CRON_TZ={} ", self.job.ignored_cron_tz()?);
-        self.locked
-            .value("every")?
-            .starts_with(&zone)
-            .then_some(zone)
+        let every = self.locked.value("every")?;
+        every.starts_with(&zone).then_some(zone)
     }
 
     /// Returns its `--every` without the zone, if that repeats a `CRON_TZ` which its cron ignores.
@@ -91,6 +99,7 @@ impl ScheduledLine<'_> {
     pub(in crate::crontab) fn every_without_ignored_zone(&self, lines: &[Self]) -> Option<String> {
         let zone = self.ignored_zone()?;
         let fields = self.locked.value("every")?.strip_prefix(&zone)?;
+
         // A line that starts more often than its job is due can serve any time zone.
         let starts = times::every(self.job, lines.iter().map(|line| &line.times));
         times::fits(&starts, fields, None).then(|| fields.to_owned())
@@ -133,18 +142,28 @@ pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>,
 
 /// Returns the keys of the scheduled jobs in `old` that cron no longer starts under `new`.
 pub(crate) fn abandoned_keys(old: &Table<'_>, new: &Table<'_>) -> Vec<Key> {
-    let key_of = |job: &JobLine<'_>| {
-        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some())?;
-        let key = locked
-            .value("key")
-            .filter(|key| !key.contains(['$', '`']))?;
-        Key::new(key).ok()
-    };
-    let is_ever_started =
-        |job: &&JobLine<'_>| job.fields == "@reboot" || !matches!(times_of(job), Ok(None));
-    let before = BTreeSet::from_iter(old.jobs.iter().filter_map(key_of));
-    let after = BTreeSet::from_iter(new.jobs.iter().filter(is_ever_started).filter_map(key_of));
+    let before: BTreeSet<_> = old.jobs.iter().filter_map(scheduled_key).collect();
+    let after: BTreeSet<_> = new
+        .jobs
+        .iter()
+        .filter(|job| is_ever_started(job))
+        .filter_map(scheduled_key)
+        .collect();
     before.difference(&after).cloned().collect()
+}
+
+/// Returns the key of a line with `--every`, unless it is invalid or the shell has to expand it.
+fn scheduled_key(job: &JobLine<'_>) -> Option<Key> {
+    let locked = locked_with_every(job)?;
+    let key = locked.value("key")?;
+    if key.contains(['$', '`']) {
+        return None;
+    }
+    Key::new(key).ok()
+}
+
+fn is_ever_started(job: &JobLine<'_>) -> bool {
+    job.fields == "@reboot" || !matches!(times_of(job), Ok(None))
 }
 
 /// Returns a note on each line with a scheduled job that [`expected`] leaves out: one whose key or schedule
@@ -152,19 +171,29 @@ pub(crate) fn abandoned_keys(old: &Table<'_>, new: &Table<'_>) -> Vec<Key> {
 pub(crate) fn undeclarable(table: &Table<'_>) -> Vec<LineNote> {
     let jobs = expected(table).unwrap_or_default();
     let declared: HashSet<usize> = jobs.into_iter().flat_map(|job| job.lines).collect();
-    let has_undeclared_job = |job: &&JobLine<'_>| {
-        let runs = job.command.split("dblock run").skip(1);
-        let options = runs.filter_map(|rest| rest.split(" -- ").next());
-        let count = options.filter(|text| text.contains("--every")).count();
-        count > usize::from(declared.contains(&job.line)) && matches!(times_of(job), Ok(Some(_)))
-    };
-    let note = |job: &JobLine<'_>| {
-        job.note(
-            "a job is not declared, because dblock cannot tell its --key and --every from the \
-             line; the store learns of it, and of a new time, at its next run",
-        )
-    };
-    Vec::from_iter(table.jobs.iter().filter(has_undeclared_job).map(note))
+
+    let mut notes = Vec::new();
+    for job in &table.jobs {
+        let declared_runs = usize::from(declared.contains(&job.line));
+        let has_undeclared_job = count_runs_with_every(job.command) > declared_runs;
+        if has_undeclared_job && matches!(times_of(job), Ok(Some(_))) {
+            notes.push(job.note(
+                "a job is not declared, because dblock cannot tell its --key and --every from the \
+                 line; the store learns of it, and of a new time, at its next run",
+            ));
+        }
+    }
+    notes
+}
+
+/// Counts each `dblock run … --every` in the text of a command, even within `sh -c '…'`.
+fn count_runs_with_every(command: &str) -> usize {
+    command
+        .split("dblock run")
+        .skip(1)
+        .filter_map(|rest| rest.split(" -- ").next())
+        .filter(|options| options.contains("--every"))
+        .count()
 }
 
 /// Returns `None` if the job's key or schedule is invalid, or known only when cron runs the line.
@@ -174,6 +203,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
     if key.contains(['$', '`']) {
         return None;
     }
+
     let every = with_cron_zone(locked.value("every")?, job);
     let length_of = |option| durations::duration(locked.value(option)?).ok();
     Some(ExpectedJob {

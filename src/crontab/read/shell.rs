@@ -71,10 +71,10 @@ impl ShellToken {
     }
 
     pub(in crate::crontab) fn is_assignment(&self) -> bool {
-        let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-        self.text
-            .split_once('=')
-            .is_some_and(|(name, _)| is_name(name))
+        let Some((name, _)) = self.text.split_once('=') else {
+            return false;
+        };
+        name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
     }
 }
 
@@ -93,13 +93,18 @@ pub(in crate::crontab) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
         if rest.is_empty() || rest.starts_with('#') {
             return Some(tokens);
         }
+
         let (length, text, kind) = operator(rest).or_else(|| word(rest))?;
         let span = at..at + length;
         at = span.end;
-        let number = rest[..length]
-            .strip_suffix(&*text)
-            .filter(|_| kind == TokenKind::Redirection);
-        let descriptor = number.and_then(|digits| digits.parse().ok());
+        let descriptor = if kind == TokenKind::Redirection
+            && let Some(digits) = rest[..length].strip_suffix(&*text)
+        {
+            digits.parse().ok()
+        } else {
+            None
+        };
+
         tokens.push(ShellToken {
             span,
             text,
@@ -118,6 +123,7 @@ fn operator(text: &str) -> Option<(usize, String, TokenKind)> {
     } else {
         text
     };
+
     let operator = OPERATORS
         .into_iter()
         .find(|operator| rest.starts_with(operator))?;
@@ -145,7 +151,9 @@ fn word(text: &str) -> Option<(usize, String, TokenKind)> {
             (Some(open), _) if open == letter => quote = None,
             (None | Some('"'), '\\') => {
                 kind = TokenKind::Expanded;
-                value.extend(letters.next().map(|(_, escaped)| escaped));
+                if let Some((_, escaped)) = letters.next() {
+                    value.push(escaped);
+                }
             }
             (None | Some('"'), '$' | '`') => {
                 kind = TokenKind::Expanded;
@@ -160,7 +168,11 @@ fn word(text: &str) -> Option<(usize, String, TokenKind)> {
             _ => value.push(letter),
         }
     }
-    quote.is_none().then_some((text.len(), value, kind))
+
+    if quote.is_some() {
+        return None;
+    }
+    Some((text.len(), value, kind))
 }
 
 /// Returns the text of a word with an `x` in place of each `$(…)`, `${…}`, other `$`, or pair of backquotes.

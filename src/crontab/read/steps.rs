@@ -122,9 +122,11 @@ const RESERVED: &str = "! { } do done else esac fi then";
 
 /// Returns the words at the beginning of a command that belong to the shell's grammar, and the rest.
 pub(in crate::crontab) fn split_reserved(words: &[ShellToken]) -> (&[ShellToken], &[ShellToken]) {
-    let is_reserved =
-        |word: &&ShellToken| is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text);
-    words.split_at(words.iter().take_while(is_reserved).count())
+    let reserved_count = words
+        .iter()
+        .take_while(|word| is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text))
+        .count();
+    words.split_at(reserved_count)
 }
 
 /// Returns whether a list of words, with spaces between them, has this one.
@@ -196,7 +198,7 @@ impl ShellStep {
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
 pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
-    collect(tokens, 0, &mut steps);
+    collect_steps(tokens, 0, &mut steps);
     steps
 }
 
@@ -216,8 +218,8 @@ impl ShellCall {
 
     /// Returns whether the shell gets an option such as `-e`, perhaps among other letters.
     pub(in crate::crontab) fn has_flag(&self, letter: char) -> bool {
-        let has_it = |word: &ShellToken| is_short_option(word) && word.text.contains(letter);
-        self.is_shell() && self.options.iter().any(has_it)
+        let has_letter = |word: &ShellToken| is_short_option(word) && word.text.contains(letter);
+        self.is_shell() && self.options.iter().any(has_letter)
     }
 
     /// Returns whether the shell gets `-o NAME`.
@@ -237,15 +239,28 @@ pub(in crate::crontab) fn shell_call(command: &[ShellToken]) -> Option<ShellCall
     let [program, options @ .., script] = words else {
         return None;
     };
-    let is_named_option =
-        |at: usize| at > 0 && is_short_option(&words[at - 1]) && words[at - 1].text.ends_with('o');
-    let other_words = (0..words.len()).filter(|at| !is_named_option(*at));
-    script_of(&Vec::from_iter(other_words.map(|at| words[at].clone())))?;
+
+    // `script_of` would take the `pipefail` of `bash -o pipefail -c SCRIPT` for another command.
+    script_of(&without_option_names(words))?;
+
     Some(ShellCall {
         program: program.clone(),
         options: options.to_vec(),
         script: script.clone(),
     })
+}
+
+/// Leaves out each word that follows `-o`, or a cluster such as `-eo`.
+fn without_option_names(words: &[ShellToken]) -> Vec<ShellToken> {
+    let mut others = Vec::new();
+    let mut expects_name = false;
+    for word in words {
+        if !expects_name {
+            others.push(word.clone());
+        }
+        expects_name = is_short_option(word) && word.text.ends_with('o');
+    }
+    others
 }
 
 fn is_short_option(word: &ShellToken) -> bool {
@@ -254,37 +269,36 @@ fn is_short_option(word: &ShellToken) -> bool {
 
 /// Returns the files that a command locks with flock(1), also within a script.
 pub(in crate::crontab) fn flocked_files(tokens: &[ShellToken]) -> Vec<String> {
-    fn collect(tokens: &[ShellToken], depth: usize, files: &mut Vec<String>) {
-        for (at, token) in tokens.iter().enumerate() {
-            if token.file_name() == "flock" {
-                let operand = FLOCK
-                    .operands(&tokens[at + 1..])
-                    .first()
-                    .filter(|it| it.is_word());
-                // A number is a descriptor, which says nothing about the file.
-                let file = operand.filter(|word| word.text.parse::<u32>().is_err());
-                files.extend(file.map(|word| word.text.clone()));
-            } else if token.text.contains("flock ") && depth < DEPTH_MAX {
-                collect(
-                    &shell::tokens(&token.text).unwrap_or_default(),
-                    depth + 1,
-                    files,
-                );
-            }
-        }
-    }
     let mut files = Vec::new();
-    collect(tokens, 0, &mut files);
+    collect_flocked_files(tokens, 0, &mut files);
     files
 }
 
-fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
+fn collect_flocked_files(tokens: &[ShellToken], depth: usize, files: &mut Vec<String>) {
+    for (at, token) in tokens.iter().enumerate() {
+        if token.file_name() == "flock" {
+            // A number is a descriptor, which says nothing about the file.
+            if let Some(operand) = FLOCK.operands(&tokens[at + 1..]).first()
+                && operand.is_word()
+                && operand.text.parse::<u32>().is_err()
+            {
+                files.push(operand.text.clone());
+            }
+        } else if token.text.contains("flock ") && depth < DEPTH_MAX {
+            let script = shell::tokens(&token.text).unwrap_or_default();
+            collect_flocked_files(&script, depth + 1, files);
+        }
+    }
+}
+
+fn collect_steps(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
     for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
         let (reserved, words) = split_reserved(&words);
         let words = without_launchers(words);
+
         match script_of(words) {
-            Some(script) if depth < DEPTH_MAX => collect(&script, depth + 1, steps),
+            Some(script) if depth < DEPTH_MAX => collect_steps(&script, depth + 1, steps),
             _ if words.is_empty() => {}
             _ => steps.push(ShellStep {
                 words: words.to_vec(),
@@ -294,6 +308,7 @@ fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
                 operator_after: String::new(),
             }),
         }
+
         // An operator after a closing parenthesis belongs to the last step inside the parentheses.
         if let Some(operator) = piece.last()
             && operator.is_control()
@@ -348,28 +363,31 @@ fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
     if !is_among(SHELLS, program.file_name()) || !announces_script {
         return None;
     }
+
     // An extra operand starts another command, which owns the `-c`, as in `flock FILE job -c X`. A
     // number is taken for an option's value, as in `-w 5`.
-    let is_operand = |word: &&ShellToken| {
-        !word
-            .text
-            .starts_with(|c: char| c == '-' || c.is_ascii_digit())
-    };
     let own_operands = usize::from(is_among(WITH_OPERAND, program.file_name()));
-    let mut operands = between.iter().filter(is_operand);
+    let mut operands = between
+        .iter()
+        .filter(|word| !is_option_or_number(&word.text));
     if operands.nth(own_operands).is_some() {
         return None;
     }
+
     let mut tokens = shell::tokens(&script.text)?;
     if script.has_substitution() {
         // The outer shell expands `$` and backticks, even within the inner script's quotes.
-        let is_replaced =
-            |token: &&mut ShellToken| token.is_word() && token.text.contains(['$', '`']);
-        for token in tokens.iter_mut().filter(is_replaced) {
-            token.kind = TokenKind::Expanded;
+        for token in &mut tokens {
+            if token.is_word() && token.text.contains(['$', '`']) {
+                token.kind = TokenKind::Expanded;
+            }
         }
     }
     Some(tokens)
+}
+
+fn is_option_or_number(word: &str) -> bool {
+    word.starts_with(|c: char| c == '-' || c.is_ascii_digit())
 }
 
 #[cfg(test)]

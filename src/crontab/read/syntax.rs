@@ -78,7 +78,6 @@ impl<'t> Parser<'t> {
     }
 
     fn list(&mut self, depth: usize) -> Option<Vec<AndOr<'t>>> {
-        let ends_group = |token: &ShellToken| token.is(&[")"]) || is_reserved(token, "}");
         let mut list = Vec::new();
         while self.peek().is_some_and(|token| !ends_group(token)) {
             let mut and_or = self.and_or(depth)?;
@@ -89,7 +88,8 @@ impl<'t> Parser<'t> {
                 break;
             }
         }
-        (!list.is_empty()).then_some(list)
+
+        if list.is_empty() { None } else { Some(list) }
     }
 
     fn and_or(&mut self, depth: usize) -> Option<AndOr<'t>> {
@@ -98,6 +98,7 @@ impl<'t> Parser<'t> {
         while let Some(operator) = self.take_if(|token| token.is(&["&&", "||"])) {
             pipelines.push(self.pipeline(operator.text == "||", depth)?);
         }
+
         Some(AndOr {
             tokens: &self.tokens[start..self.at],
             pipelines,
@@ -112,6 +113,7 @@ impl<'t> Parser<'t> {
         while self.take_if(|token| token.is(&["|", "|&"])).is_some() {
             commands.push(self.command(depth)?);
         }
+
         Some(Pipeline {
             tokens: &self.tokens[start..self.at],
             runs_on_failure,
@@ -123,6 +125,7 @@ impl<'t> Parser<'t> {
         if depth > DEPTH_MAX {
             return None;
         }
+
         let start = self.at;
         let kind = if self.take_if(|token| token.is(&["("])).is_some() {
             let list = self.list(depth + 1)?;
@@ -138,10 +141,14 @@ impl<'t> Parser<'t> {
         } else {
             CommandKind::Simple
         };
+
         // The words of a simple command, or the redirections of any other.
         while self.take_if(|token| !token.is_control()).is_some() {}
         let tokens = &self.tokens[start..self.at];
-        (!tokens.is_empty()).then_some(Command { tokens, kind })
+        if tokens.is_empty() {
+            return None;
+        }
+        Some(Command { tokens, kind })
     }
 
     /// Goes on to the word that ends the compound command which begins here.
@@ -151,19 +158,23 @@ impl<'t> Parser<'t> {
         let mut expects_command = true;
         loop {
             let token = self.take_if(|_| true)?;
-            let is_one_of = |words| expects_command && is_reserved(token, words);
-            if is_one_of(COMPOUND_BEGINNINGS) {
+            if expects_command && is_reserved(token, COMPOUND_BEGINNINGS) {
                 open += 1;
-            } else if is_one_of(COMPOUND_ENDS) {
+            } else if expects_command && is_reserved(token, COMPOUND_ENDS) {
                 open -= 1;
             }
             if open == 0 {
                 return Some(());
             }
+
             expects_command =
                 token.is_control() || (expects_command && is_reserved(token, BEFORE_COMMAND));
         }
     }
+}
+
+fn ends_group(token: &ShellToken) -> bool {
+    token.is(&[")"]) || is_reserved(token, "}")
 }
 
 /// Returns whether a token is one of these words, without any quotes.

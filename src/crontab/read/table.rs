@@ -46,27 +46,16 @@ impl<'a> Table<'a> {
     }
 
     fn has_user_field(&self, host: &dyn NameLookup) -> bool {
-        // Debian has users named mail, sync and backup, which may be programs as well.
-        let is_user = |job: &JobLine<'_>| match &job.tokens[..] {
-            [first, second, ..] => {
-                host.has_user(&first.text)
-                    && !host.finds(&first.text, job.path())
-                    && second.kind != TokenKind::Redirection
-                    && !second.text.starts_with('-')
-            }
-            _ => false,
-        };
-        let is_root =
-            |job: &JobLine<'_>| job.tokens.first().is_some_and(|word| word.text == "root");
-        if self.jobs.iter().any(is_root) {
+        if self.jobs.iter().any(begins_with_root) {
             return true;
         }
-        !self.jobs.is_empty() && self.jobs.iter().all(is_user)
+        !self.jobs.is_empty() && self.jobs.iter().all(|job| begins_with_user(job, host))
     }
 
     fn parse(text: &'a str, format: Format) -> Result<Self, LineNote> {
         let lines = Vec::from_iter(text.split_inclusive('\n'));
         let assignments = Rc::new(assignments(&lines));
+
         let mut reader = TableReader::default();
         for (line, whole) in (1..).zip(&lines) {
             if whole.contains('\0') {
@@ -75,6 +64,7 @@ impl<'a> Table<'a> {
                     "this is not text; save the file as UTF-8",
                 ));
             }
+
             let content = content(whole);
             if let Some(comment) = content.strip_prefix('#') {
                 reader.add_comment(line, comment)?;
@@ -85,6 +75,7 @@ impl<'a> Table<'a> {
                 reader.add_job(job);
             }
         }
+
         if let Some((line, _)) = reader.directive {
             let text = match reader.skip_owner {
                 SkipOwner::Missing(_) => "the entry of this comment is gone; remove the comment",
@@ -92,6 +83,7 @@ impl<'a> Table<'a> {
             };
             reader.add_warning(line, text);
         }
+
         Ok(Self {
             errors: errors(&lines),
             variables: Variables::at(usize::MAX, &assignments),
@@ -101,6 +93,22 @@ impl<'a> Table<'a> {
             warnings: reader.warnings,
         })
     }
+}
+
+fn begins_with_root(job: &JobLine<'_>) -> bool {
+    job.tokens.first().is_some_and(|word| word.text == "root")
+}
+
+fn begins_with_user(job: &JobLine<'_>, host: &dyn NameLookup) -> bool {
+    let [first, second, ..] = &job.tokens[..] else {
+        return false;
+    };
+
+    // Debian has users named mail, sync and backup, which may be programs as well.
+    host.has_user(&first.text)
+        && !host.finds(&first.text, job.path())
+        && second.kind != TokenKind::Redirection
+        && !second.text.starts_with('-')
 }
 
 /// Collects the jobs of a crontab, and gives each the comments that are about it.
@@ -176,6 +184,7 @@ impl<'a> TableReader<'a> {
             job.skip_owner = self.skip_owner;
         }
         job.marker = self.markers.take();
+
         let trailing_comment = job.tail.trim_start().strip_prefix('#');
         if trailing_comment.is_some_and(comments::resembles_directive) {
             let text = "the comment at its end has no effect; put it on a line above the job";
@@ -186,6 +195,7 @@ impl<'a> TableReader<'a> {
             let text = "it seems to have a Windows line end; save the crontab with LF";
             self.add_warning(job.line, text);
         }
+
         self.jobs.push(job);
     }
 
@@ -212,15 +222,17 @@ pub(in crate::crontab) fn written_variables<'a>(
 ) -> impl Iterator<Item = (usize, &'a str, &'a str)> {
     (1..).zip(lines).filter_map(|(line, whole)| {
         let (name, value) = variable(content(whole))?;
-        (!name.starts_with('#')).then_some((line, name, value))
+        if name.starts_with('#') {
+            return None;
+        }
+        Some((line, name, value))
     })
 }
 
 fn errors(lines: &[&str]) -> Vec<LineNote> {
     let mut errors = Vec::new();
-    if lines
-        .first()
-        .is_some_and(|first| first.starts_with('\u{feff}'))
+    if let Some(first) = lines.first()
+        && first.starts_with('\u{feff}')
     {
         let text = "cron cannot read the byte-order mark; save the file without it";
         errors.push(LineNote::new(1, text));
@@ -239,7 +251,9 @@ fn errors(lines: &[&str]) -> Vec<LineNote> {
 /// Reads `NAME = value`, either of which may be in quotes.
 fn variable(line: &str) -> Option<(&str, &str)> {
     let (name, value) = line.split_once('=')?;
-    let (name, value) = (name.trim_matches(BLANKS), value.trim_matches(BLANKS));
+    let name = name.trim_matches(BLANKS);
+    let value = value.trim_matches(BLANKS);
+
     let is_one_word = !name.contains(BLANKS) || name.starts_with(['"', '\'']);
     is_one_word.then_some((name, value))
 }

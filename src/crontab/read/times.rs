@@ -33,6 +33,7 @@ impl Times {
         {
             spread += Duration::from_secs(60) * minutes.into();
         }
+
         let calendar = match fields.parse::<Calendar>() {
             Err(why) if why == Calendar::NEVER => return Ok(None),
             calendar => calendar?,
@@ -47,9 +48,10 @@ impl Times {
     /// Returns whether the job is due at each start of the line, with this value of `--every`.
     pub(super) fn are_all_due(&self, every: &str) -> bool {
         match cli::every(every) {
-            Ok(Every::Calendar(due)) => {
-                (self.fields.parse::<Calendar>()).is_ok_and(|starts| due.includes(&starts))
-            }
+            Ok(Every::Calendar(due)) => self
+                .fields
+                .parse::<Calendar>()
+                .is_ok_and(|starts| due.includes(&starts)),
             Ok(Every::Interval(length)) => length <= self.period,
             Err(_) => false,
         }
@@ -83,14 +85,19 @@ pub(in crate::crontab) fn every<'a>(
             all.push(&times.fields);
         }
     }
-    let zone = job.zone("CRON_TZ").map(|name| format!("CRON_TZ={name} "));
-    zone.unwrap_or_default() + &all.join("; ")
+
+    let fields = all.join("; ");
+    match job.zone("CRON_TZ") {
+        Some(zone) => format!("CRON_TZ={zone} {fields}"),
+        None => fields,
+    }
 }
 
 /// Returns the value of `--grace`, if any line may start late.
 pub(in crate::crontab) fn grace<'a>(lines: impl IntoIterator<Item = &'a Times>) -> Option<String> {
-    let late = lines.into_iter().filter(|times| !times.spread.is_zero());
-    let longest = late
+    let longest = lines
+        .into_iter()
+        .filter(|times| !times.spread.is_zero())
         .map(|times| times.spread + default_grace(times.period))
         .max()?;
     Some(format!("{}m", longest.as_secs().div_ceil(60)))
@@ -104,6 +111,7 @@ pub(super) fn fits(lines: &str, every: &str, grace: Option<&str>) -> bool {
     let grace = grace
         .and_then(|text| durations::duration(text).ok())
         .unwrap_or_default();
+
     match cli::every(every) {
         Ok(Every::Calendar(due)) => {
             let both_name_a_zone = lines.starts_with("CRON_TZ=") && every.starts_with("CRON_TZ=");
@@ -122,6 +130,7 @@ fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
     if due.includes(starts) {
         return true;
     }
+
     // With a long grace, a line deliberately starts more often than its job is due.
     let (shortest_gap, _) = due.gaps();
     grace >= shortest_gap / 2 || starts.is_never_later_than(due, grace)

@@ -13,10 +13,13 @@ const MISSING_PROGRAM: &str = "a word before -- runs as the job, and is no progr
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.
 pub(in crate::crontab) fn refusal(arguments: &[ShellToken]) -> Option<String> {
     let error = first_error(arguments)?;
+
     // A substitution may stand for any number of words. So where there is one, only a mistake
     // in a word that is written out is certain.
-    (!has_substitution_in_options(arguments) || blames_literal_word(&error))
-        .then(|| in_one_line(&error))
+    if has_substitution_in_options(arguments) && !blames_literal_word(&error) {
+        return None;
+    }
+    Some(in_one_line(&error))
 }
 
 /// Returns the usage error for `true` or `false` after a switch, which [`refusal`] omits if the
@@ -25,11 +28,15 @@ pub(in crate::crontab) fn refusal_of_stray_word(arguments: &[ShellToken]) -> Opt
     let line = UnexpandedLine::parse(command_line(arguments))?;
     let error = line.stray_word()?.mistake()?;
     let (options, job) = arguments.split_at(arguments.len() - line.job().len());
+
     // Without `--`, a substitution may expand to the job's program, as in `$JOB --quiet true x`.
     // The switch then belongs to the job and not to dblock.
     let may_be_within_job = has_substitution_in_options(options) && !line.job().contains(&"--");
     let may_be_whole_job = job[1..].iter().all(ShellToken::may_expand_to_nothing);
-    (!may_be_within_job && !may_be_whole_job).then(|| in_one_line(&error))
+    if may_be_within_job || may_be_whole_job {
+        return None;
+    }
+    Some(in_one_line(&error))
 }
 
 /// Returns the usage error that dblock probably gives for `expanded`, the arguments with known
@@ -44,6 +51,7 @@ pub(in crate::crontab) fn likely_refusal(
     if likely_error(written).is_some_and(|it| in_one_line(&it) == text) {
         return Some(text);
     }
+
     Some(match (error.kind(), error.get(ContextKind::InvalidArg)) {
         (ErrorKind::InvalidValue | ErrorKind::ValueValidation, Some(option)) => {
             format!("with the crontab's variables, '{option}' has no valid value")
@@ -58,16 +66,18 @@ fn likely_error(arguments: &[ShellToken]) -> Option<clap::Error> {
     if !has_substitution_in_options(arguments) {
         return first_error(arguments);
     }
+
     let line = UnexpandedLine::parse(command_line(arguments))?;
-    // A missing option does not count, because a variable may supply it.
-    let is_written_out = |error: &clap::Error| {
-        [ErrorKind::TooManyValues, ErrorKind::ArgumentConflict].contains(&error.kind())
-            || blames_literal_word(error)
-    };
-    let error = line.error_beside(may_have_substitution);
-    error
-        .filter(is_written_out)
-        .or_else(|| line.stray_word()?.mistake())
+    match line.error_beside(may_have_substitution) {
+        Some(error) if is_about_written_words(&error) => Some(error),
+        _ => line.stray_word()?.mistake(),
+    }
+}
+
+/// A missing option does not count, because a variable may supply it.
+fn is_about_written_words(error: &clap::Error) -> bool {
+    [ErrorKind::TooManyValues, ErrorKind::ArgumentConflict].contains(&error.kind())
+        || blames_literal_word(error)
 }
 
 /// Returns advice about arguments that are probably mistakes. dblock itself prints such advice only
@@ -79,6 +89,7 @@ pub(in crate::crontab) fn likely_mistakes(
     let Some(line) = UnexpandedLine::parse(command_line(arguments)) else {
         return Vec::new();
     };
+
     let mut advice = line.advice_on_months();
     if let Some(text) = line.stray_word().and_then(|word| word.advice()) {
         advice.push(text);
@@ -92,7 +103,10 @@ pub(in crate::crontab) fn likely_mistakes(
 fn name_before_separator<'a>(arguments: &'a [ShellToken], job: &[&str]) -> Option<&'a str> {
     let separator = arguments.iter().position(|word| word.text == "--")?;
     let first = arguments[..separator].get(arguments.len() - job.len())?;
-    (!first.has_substitution() && !first.text.contains('/')).then_some(&first.text)
+    if first.has_substitution() || first.text.contains('/') {
+        return None;
+    }
+    Some(&first.text)
 }
 
 fn command_line(arguments: &[ShellToken]) -> Vec<&str> {
@@ -106,9 +120,11 @@ fn first_error(arguments: &[ShellToken]) -> Option<clap::Error> {
     let command = cli::command_for(line.get(1).copied().unwrap_or_default());
     let matches = match command.try_get_matches_from(&line) {
         Ok(matches) => matches,
+        Err(error) if error.use_stderr() => return Some(error),
         // To clap, --help is an error too.
-        Err(error) => return Some(error).filter(clap::Error::use_stderr),
+        Err(_) => return None,
     };
+
     let mut run = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
     run.check(&line).err()
 }
@@ -121,11 +137,10 @@ fn has_substitution_in_options(arguments: &[ShellToken]) -> bool {
 fn in_one_line(error: &clap::Error) -> String {
     let text = error.to_string();
     let first_paragraph = text.split("\n\n").next().unwrap_or_default();
-    let words = Vec::from_iter(
-        first_paragraph
-            .trim_start_matches("error: ")
-            .split_whitespace(),
-    );
+    let words: Vec<_> = first_paragraph
+        .trim_start_matches("error: ")
+        .split_whitespace()
+        .collect();
     words.join(" ")
 }
 

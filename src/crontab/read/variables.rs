@@ -71,8 +71,9 @@ impl<'a> Variables<'a> {
 
     /// Returns the variables whose names begin with `prefix`.
     pub(super) fn starting_with(&self, prefix: &'static str) -> Vec<(&'a str, &'a str)> {
-        let names = self.assignments.by_name.range(prefix..);
-        names
+        self.assignments
+            .by_name
+            .range(prefix..)
             .take_while(|(name, _)| name.starts_with(prefix))
             .filter_map(|(name, values)| Some((*name, self.in_force(values)?)))
             .collect()

@@ -15,9 +15,12 @@ pub(in crate::crontab) fn add_to_comment(
         lines[line - 1] = lines[line - 1].replacen(DIRECTIVE, &directive, 1);
         return None;
     }
+
     // A program finds its job directly below its marker, so nothing may come between them.
-    let marker = job.marker.filter(|marker| marker.is_of_one_job());
-    let line = marker.map_or(job.line, |marker| marker.line);
+    let line = match job.marker {
+        Some(marker) if marker.is_of_one_job() => marker.line,
+        _ => job.line,
+    };
     lines[line - 1].insert_str(0, &format!("# {directive}\n"));
     Some(line)
 }

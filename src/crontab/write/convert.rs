@@ -57,6 +57,7 @@ impl Changes {
             let why = "Debian's cron would refuse so long a command; move it into a script";
             return Err(job.note(why));
         }
+
         if command != job.command {
             self.commands.insert(job.line, command);
             self.note(job, summary);
@@ -74,6 +75,7 @@ impl Changes {
                 add_to_comment(&mut lines, job, words);
             }
         }
+
         self.notes.sort_by_key(|note| note.line);
         Edit {
             text: lines.concat(),
@@ -90,6 +92,7 @@ pub(crate) fn convert(
     host: &dyn CronHost,
 ) -> Result<Edit, LineNote> {
     let wrapped = wrap(table, options, host)?;
+
     // A second pass, because a new line may add another start time to a job that is already
     // converted.
     let mut wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
@@ -105,6 +108,7 @@ pub(crate) fn convert(
     notes.extend(wrapped.notes);
     notes.extend(table.errors.iter().chain(&table.warnings).cloned());
     notes.sort_by_key(|note| note.line);
+
     Ok(Edit {
         text: aligned.text,
         notes,
@@ -122,6 +126,7 @@ fn wrap(
     let mut keys = Keys::of(table);
     for job in &table.jobs {
         changes.notes.extend(job.warning_of_cut());
+
         // The program that manages the line would overwrite a conversion, and no comment can be put
         // between its lines.
         let is_left_to_its_writer =
@@ -130,18 +135,8 @@ fn wrap(
         if job.is_skipped() && !keeps_lock {
             skip_job(job, options.mode, &mut changes)?;
         } else if mentions_dblock(job) {
-            let Some(locked) = Locked::of(job) else {
-                continue;
-            };
-            changes.notes.extend(locked.warning_of_unlocked_part(job));
-            if locked.option("every").is_some()
-                && job.fields != "@reboot"
-                && matches!(times_of(job), Ok(None))
-            {
-                changes.note(
-                    job,
-                    format!("its date never comes{}", advice_to_retire(&locked)),
-                );
+            if let Some(locked) = Locked::of(job) {
+                add_notes_on_locked_job(job, &locked, &mut changes);
             }
         } else if is_left_to_its_writer {
             changes.note(job, "left to each host");
@@ -155,30 +150,50 @@ fn wrap(
     Ok(changes.apply(table))
 }
 
+fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &Locked<'_>, changes: &mut Changes) {
+    if let Some(warning) = locked.warning_of_unlocked_part(job) {
+        changes.notes.push(warning);
+    }
+
+    let is_never_due = locked.option("every").is_some()
+        && job.fields != "@reboot"
+        && matches!(times_of(job), Ok(None));
+    if is_never_due {
+        let text = format!("its date never comes{}", advice_to_retire(locked));
+        changes.note(job, text);
+    }
+}
+
 /// Leaves a job with `# dblock: skip` to each host.
 fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), LineNote> {
-    let loses_lock = |locked: &Locked<'_>| match mode {
-        Mode::Filter => locked.yields_to_skip(job),
-        Mode::Install { .. } => locked.yields_to_skip_in_install(job),
-    };
-    match Locked::of(job).filter(loses_lock) {
-        Some(locked) => {
-            let summary = format!("left to each host again{}", advice_to_retire(&locked));
-            changes.set(job, unwrapped(job, &locked), &summary)?;
-        }
-        None if job.is_directive_stray => changes.note(
+    if let Some(locked) = Locked::of(job)
+        && loses_lock(job, &locked, mode)
+    {
+        let summary = format!("left to each host again{}", advice_to_retire(&locked));
+        changes.set(job, unwrapped(job, &locked), &summary)?;
+    } else if job.is_directive_stray {
+        changes.note(
             job,
             "left to each host, by a comment that may be meant for a removed or commented-out entry",
-        ),
-        None => changes.note(job, "left to each host"),
+        );
+    } else {
+        changes.note(job, "left to each host");
     }
     Ok(())
+}
+
+fn loses_lock(job: &JobLine<'_>, locked: &Locked<'_>, mode: Mode) -> bool {
+    match mode {
+        Mode::Filter => locked.yields_to_skip(job),
+        Mode::Install { .. } => locked.yields_to_skip_in_install(job),
+    }
 }
 
 fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
     let Wrapper { job, host, .. } = *wrapper;
     // A host-local line reserves its key too, so that the keys of the other lines do not change.
     let JobKey { key, former } = wrapper.key(keys)?;
+
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
     if is_undecided && !keys.is_chosen(&key) && is_certainly_host_local(job) {
         let text = format!(
@@ -188,10 +203,12 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
         changes.note(job, text);
         return Ok(());
     }
+
     changes.set(job, wrapper.command(&key), &format!("key {key}"))?;
-    changes
-        .notes
-        .extend(note_on_first_word(job, &wrapper.tokens[0], host));
+
+    if let Some(note) = note_on_first_word(job, &wrapper.tokens[0], host) {
+        changes.notes.push(note);
+    }
     if let Some(former) = former {
         let warning = remedies::of_new_key(&former);
         changes
@@ -213,6 +230,7 @@ fn note_on_first_word(
     if first.file_name() == "flock" {
         return Some(job.note("its flock stays, but keeps other jobs out on the same host only"));
     }
+
     // The crontab may be meant for another machine, which has other users.
     let name = &first.text;
     let second = job.tokens.get(1)?;
@@ -224,6 +242,7 @@ fn note_on_first_word(
     if !may_be_user || host.finds(name, job.path()) {
         return None;
     }
+
     Some(job.note(format!(
         "cron does not find {name} here; if that is a user, add --format system"
     )))
@@ -252,6 +271,7 @@ fn align_line(
     let is_converted = locked.is_converted(job, named);
     let mut wanted = BTreeMap::new();
     let mut summary = "took its options from its comment".to_owned();
+
     let mut corrected = line.corrected_every(lines_of_job);
     let mut without_zone = None;
     if options.is_scheduler_known {
@@ -266,6 +286,7 @@ fn align_line(
         }
         wanted.insert("every", format!("--every {}", quoted(every)));
     }
+
     if let Some(grace) = times::grace(lines_of_job.iter().map(|line| &line.times))
         && locked.option("grace").is_none()
         && is_converted
@@ -273,9 +294,11 @@ fn align_line(
         summary = format!("--grace is now {grace}");
         wanted.insert("grace", format!("--grace {grace}"));
     }
+
     if !job.is_directive_stray {
         wanted.extend(options_in_comment(job)?);
     }
+
     let command = with_options(job, locked, wanted);
     if is_converted || command != job.command {
         verify(job, &command)?;
@@ -299,7 +322,10 @@ fn with_options(
         }
         copied_up_to = option.span.end;
     }
-    command.extend(wanted.into_values().map(|option| format!(" {option}")));
+
+    for new_option in wanted.into_values() {
+        command += &format!(" {new_option}");
+    }
     command + &job.command[copied_up_to..]
 }
 
@@ -335,12 +361,13 @@ fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
 
 fn command_without_dblock(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
     let mut command = command::original(job, locked.command);
+
     // An `--on-success` ping has to keep working without dblock, so append it to the command. A
     // hook from a comment stays in the comment.
     let comment_has_hook = job
         .directive
         .is_some_and(|text| text.contains("--on-success"));
-    if let Some(hook) = locked.value("on-success").filter(|_| !comment_has_hook) {
+    if !comment_has_hook && let Some(hook) = locked.value("on-success") {
         let hook = job.escaped(&hook.replace("\\%", "%"));
         command = command::one_after_the_other(&command, &hook);
     }
@@ -359,6 +386,7 @@ pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
                 let key = locked.value("key").unwrap_or_default();
                 let mut summary = format!("runs on each host again; its key was {key}");
                 let command = command_without_dblock(job, &locked);
+
                 // With a new key, the job would run twice while another host still has the old one.
                 if !job.is_skipped() && !keys.would_give(key, job, &command) {
                     let option = format!("--key {}", quote(key));

@@ -68,14 +68,16 @@ impl Keys {
             let key = key.clone();
             return Ok(JobKey { key, former: None });
         }
+
         let identity = identity(job, job.command, tokens);
-        let (name, former) = naming::names_of(tokens, has_password);
-        let name = prefix.to_owned() + &name;
+        let (bare_name, former) = naming::names_of(tokens, has_password);
+        let name = format!("{prefix}{bare_name}");
         let checksum = self.free_checksum(&name, identity).ok_or_else(|| {
             job.note(format!(
                 "too many jobs are called {name}; name a key in a comment"
             ))
         })?;
+
         // Further lines of the job get the key that a comment names, too.
         let job_key = match named_key(job) {
             Some(key) => JobKey { key, former: None },
@@ -84,6 +86,7 @@ impl Keys {
                 former: former.map(|name| naming::key(&format!("{prefix}{name}"), checksum)),
             },
         };
+
         self.by_job.insert(fingerprint, job_key.key.clone());
         self.taken.insert(job_key.key.clone());
         if job.directive.is_some() {
@@ -103,15 +106,11 @@ impl Keys {
             None => {
                 let name = naming::without_checksum(key);
                 let checksum = self.free_checksum(name, identity(job, original, &tokens));
-                // A query is part of the name unless it has a password.
-                let (short, long) = naming::names_of(&tokens, |_| true);
-                let mut names = [short, naming::names_of(&tokens, |_| false).0]
-                    .into_iter()
-                    .chain(long);
-                names.any(|own| name.ends_with(&own))
-                    && checksum.is_some_and(|it| naming::key(name, it) == key)
+                ends_with_name_of(name, &tokens)
+                    && checksum.is_some_and(|checksum| naming::key(name, checksum) == key)
             }
         };
+
         self.by_job.entry(fingerprint).or_insert(key.to_owned());
         self.taken.insert(key.to_owned());
         is_same || named_key(job).is_some()
@@ -131,6 +130,7 @@ impl Keys {
                 hasher.update(identity.as_bytes());
                 hasher
             });
+
         for _ in 0..TRIES {
             let checksum = hasher.clone().finalize();
             if !self.taken.contains(&naming::key(name, checksum)) {
@@ -141,6 +141,17 @@ impl Keys {
         }
         None
     }
+}
+
+/// Returns whether `name`, which may have a prefix, is one that a conversion could give to a command.
+fn ends_with_name_of(name: &str, tokens: &[ShellToken]) -> bool {
+    // A query is part of the name unless it has a password.
+    let (without_query, former) = naming::names_of(tokens, |_| true);
+    let (with_query, _) = naming::names_of(tokens, |_| false);
+
+    name.ends_with(&without_query)
+        || name.ends_with(&with_query)
+        || former.is_some_and(|former| name.ends_with(&former))
 }
 
 /// Returns the text whose checksum is part of a key, so no version may change it. The `tokens` are

@@ -37,12 +37,15 @@ pub(in crate::crontab) fn placement(doubt: Doubt) -> Placement {
 
 /// Returns the options that a job with these doubts needs under the lock, each after a space.
 pub(in crate::crontab) fn options(doubts: &[Doubt]) -> String {
-    let needed = doubts.iter().filter_map(|doubt| match doubt {
-        Doubt::Dispatcher => Some(ALLOW_OVERLAP),
-        Doubt::EndsIn(_) => Some(ACCEPT_FILTER),
-        _ => None,
-    });
-    needed.map(|option| format!(" {option}")).collect()
+    doubts
+        .iter()
+        .filter_map(|doubt| match doubt {
+            Doubt::Dispatcher => Some(ALLOW_OVERLAP),
+            Doubt::EndsIn(_) => Some(ACCEPT_FILTER),
+            _ => None,
+        })
+        .map(|option| format!(" {option}"))
+        .collect()
 }
 
 /// Returns what the user can do about a doubt. If [`line_instead`] has a line, this introduces it.
@@ -68,7 +71,12 @@ pub(in crate::crontab) fn line_instead(doubts: &[Doubt], wrapper: &Wrapper<'_>) 
         doubts.first()?,
         Doubt::Dispatcher | Doubt::WrittenBy(_) | Doubt::DatedRelease
     );
-    needs_line.then(|| wrapper.line_by_hand(&options(doubts), doubts.contains(&Doubt::Dispatcher)))
+    if !needs_line {
+        return None;
+    }
+
+    let in_background = doubts.contains(&Doubt::Dispatcher);
+    Some(wrapper.line_by_hand(&options(doubts), in_background))
 }
 
 /// Returns the filter's warning about a job that it has converted in spite of these doubts.

@@ -63,12 +63,15 @@ impl<'a> Wrapper<'a> {
         options: &'a ConvertOptions<'a>,
         host: &'a dyn CronHost,
     ) -> Self {
-        let delay = random_delay(&job.tokens).filter(|delay| delay.longest <= times.period / 2);
+        let delay_tokens = match random_delay(&job.tokens) {
+            Some(delay) if delay.longest <= times.period / 2 => delay.token_count,
+            _ => 0,
+        };
         Self {
             job,
             options,
             host,
-            tokens: &job.tokens[delay.map_or(0, |delay| delay.token_count)..],
+            tokens: &job.tokens[delay_tokens..],
             times,
         }
     }
@@ -100,18 +103,17 @@ impl<'a> Wrapper<'a> {
     pub(super) fn line_by_hand(&self, more_options: &str, in_background: bool) -> String {
         let job = self.job;
         let start = self.start(&self.fixed_key());
+
         // A random delay goes under the lock here, so that the line needs no --grace.
         let command = if in_background {
-            format!(
-                "{} -c {}",
-                quote(job.shell()),
-                quoted(&command::in_background(job))
-            )
+            let script = command::in_background(job);
+            format!("{} -c {}", quote(job.shell()), quoted(&script))
         } else if self.tokens.len() < job.tokens.len() {
             command::through_shell(job, &job.tokens)
         } else {
             self.locked_part()
         };
+
         let head = job.head.trim_start();
         let tail = job.tail.trim_end();
         let line = format!("{head}{start}{more_options} -- {command}{tail}");
@@ -138,15 +140,15 @@ impl<'a> Wrapper<'a> {
     /// Returns dblock and its options.
     fn start(&self, key: &str) -> String {
         let job = self.job;
-        let is_in_path = self.host.finds("dblock", job.path());
-        let program = quote(if is_in_path {
-            "dblock"
+        let program = if self.host.finds("dblock", job.path()) {
+            quote("dblock")
         } else {
-            self.options.program
-        });
+            quote(self.options.program)
+        };
         let every = quoted(&times::every(job, [self.times]));
         let store = self.store_options();
         let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
+
         if self.options.mode == (Mode::Install { reruns: false }) {
             start += " --tries 1";
         }
@@ -161,6 +163,7 @@ impl<'a> Wrapper<'a> {
         {
             start += " --pass-credentials";
         }
+
         job.escaped(&start)
     }
 
@@ -168,22 +171,33 @@ impl<'a> Wrapper<'a> {
     /// `DBLOCK_CONFIG` on, so they become options if the line would otherwise find no store.
     fn store_options(&self) -> String {
         let given = self.options.store.to_owned();
-        let setting = |options: &str| self.launch(options).map(|launch| self.host.store(&launch));
-        if self.job.format != Format::Busybox || setting(&given) != Some(StoreSetting::Missing) {
+        if self.job.format != Format::Busybox
+            || self.store_setting(&given) != Some(StoreSetting::Missing)
+        {
             return given;
         }
-        // BusyBox ends a line at any `#`.
-        let is_safe = |value: &&str| !value.contains('#') && !(self.options.has_password)(value);
+
         let mut options = given.clone();
         for (name, option) in [("DBLOCK_URL", "url"), ("DBLOCK_CONFIG", "config")] {
-            if let Some(value) = self.job.variable(name).filter(is_safe) {
+            let Some(value) = self.job.variable(name) else {
+                continue;
+            };
+            // BusyBox ends a line at any `#`.
+            let is_safe = !value.contains('#') && !(self.options.has_password)(value);
+            if is_safe {
                 options += &format!(" --{option}={}", quote(value));
             }
         }
-        match setting(&options) {
+
+        match self.store_setting(&options) {
             None | Some(StoreSetting::Refused(_)) => given,
             Some(_) => options,
         }
+    }
+
+    fn store_setting(&self, store_options: &str) -> Option<StoreSetting> {
+        let launch = self.launch(store_options)?;
+        Some(self.host.store(&launch))
     }
 
     fn launch(&self, store_options: &str) -> Option<Launch<'a>> {

@@ -39,10 +39,12 @@ pub(super) fn corrected(
     if option.text != "-c" || !is_among("ash bash dash sh", shell.file_name()) {
         return None;
     }
+
     let text = unquoted(job.written(script))?;
     let tokens = shell::tokens(&text)?;
     let list = syntax::parse(&tokens)?;
     let work = plain_work(&list)?;
+
     let mut new = Replacement {
         shell: job.written(shell).to_owned(),
         script: text.clone(),
@@ -63,6 +65,7 @@ pub(super) fn corrected(
         }
         _ => return None,
     }
+
     let entry = new.entry(job, locked, host);
     // A message would show a tab, or a letter in another encoding, as something else.
     let survives_printing = entry.chars().all(|it| it == ' ' || it.is_ascii_graphic());
@@ -77,10 +80,16 @@ fn plain_work<'a>(list: &'a [AndOr<'a>]) -> Option<&'a [Pipeline<'a>]> {
             && shell_call(command.tokens).is_none()
             && !steps(command.tokens).iter().any(is_test)
     });
-    let only_prepares = |it: &AndOr<'_>| !it.is_in_background && !has_work(it.tokens);
+    let earlier_only_prepare = earlier
+        .iter()
+        .all(|and_or| !and_or.is_in_background && !has_work(and_or.tokens));
     let has_or = last.pipelines.iter().any(|it| it.runs_on_failure);
+    if !is_simple || !earlier_only_prepare || has_or {
+        return None;
+    }
+
     let start = last.pipelines.iter().position(|it| has_work(it.tokens))?;
-    (is_simple && earlier.iter().all(only_prepares) && !has_or).then(|| &last.pipelines[start..])
+    Some(&last.pipelines[start..])
 }
 
 /// Returns a script without its final `&`, and with `>file 2>&1` for each `&>file`.
@@ -102,8 +111,12 @@ fn in_foreground(text: &str, tokens: &[ShellToken]) -> String {
             copied_up_to = file.span.end;
         }
     }
-    let last_word = tokens.iter().rfind(|token| !token.is(&["&"]));
-    script + &text[copied_up_to..last_word.map_or(text.len(), |it| it.span.end)]
+
+    let end = match tokens.iter().rfind(|token| !token.is(&["&"])) {
+        Some(last_word) => last_word.span.end,
+        None => text.len(),
+    };
+    script + &text[copied_up_to..end]
 }
 
 fn suits_pipefail(pipeline: &Pipeline<'_>, script: &str) -> bool {
@@ -140,6 +153,7 @@ fn suits_hook(ping: &Pipeline<'_>, main: &Pipeline<'_>, script: &[ShellToken]) -
         [cd, _, _] => cd.text == "cd" && !ping.tokens.iter().any(ShellToken::has_substitution),
         _ => false,
     };
+
     let needs_no_file = ping.tokens.windows(2).all(|pair| {
         pair[0].kind != TokenKind::Redirection || is_among("/dev/null 1", &pair[1].text)
     });
@@ -155,6 +169,7 @@ impl Replacement {
             command += &format!(" --on-success {}", quoted(&without_likely_passwords(hook)));
         }
         command += &format!(" -- {}{}", self.job(job, host), &job.command[span.end..]);
+
         let head = job.head.trim_start().replace('\t', " ");
         let entry = [&head, &command, job.tail.trim_end()].concat();
         let tokens = shell::tokens(&command).unwrap_or_default();
@@ -170,6 +185,7 @@ impl Replacement {
         if is_plain && self.shell == job.shell() {
             return self.script.clone();
         }
+
         // Mask before quoting, so that `***` replaces a secret together with its own quotes.
         let script = without_likely_passwords(&self.script);
         format!("{} -c {}", self.shell, quoted(&script))

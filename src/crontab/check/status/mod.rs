@@ -30,11 +30,13 @@ pub(in crate::crontab) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost)
         let Some(rule) = rule_for(job, &locked, host) else {
             continue;
         };
+
         let mut text = if explained.insert(rule) {
             format!("{}; {}", problem(rule), explanation(rule))
         } else {
             format!("{}, as above", problem(rule))
         };
+
         let entry = entry::corrected(rule, job, &locked, host);
         if let Some(entry) = &entry {
             if entry.contains("***") {
@@ -45,6 +47,7 @@ pub(in crate::crontab) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost)
                 _ => "; write instead:",
             };
         }
+
         let note = job.note(text);
         remarks.push(Advice { note, entry });
     }
@@ -57,6 +60,7 @@ fn rule_for(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> Opti
     if only_starts_others || job.cut.is_some() {
         return None;
     }
+
     scripts::find(locked.command, &|script| {
         broken_rule(script, host.is_dash(script.shell, job.path()))
     })

@@ -20,29 +20,32 @@ pub(super) enum Rule {
 
 /// Returns the first rule that applies to a script.
 pub(super) fn broken_rule(script: Script<'_>, is_dash: bool) -> Option<Rule> {
-    let rules = [
-        (Rule::Background, runs_in_background(script, is_dash)),
-        (Rule::Pipe, has_pipe_after_job(script)),
-        (Rule::LaterCommand, has_later_command(script)),
-        (Rule::Ping, ends_in_ping(script)),
-        (Rule::CurlWithoutFail, is_curl_without_fail(script)),
-    ];
-    rules
-        .into_iter()
-        .find_map(|(rule, applies)| applies.then_some(rule))
+    if runs_in_background(script, is_dash) {
+        Some(Rule::Background)
+    } else if has_pipe_after_job(script) {
+        Some(Rule::Pipe)
+    } else if has_later_command(script) {
+        Some(Rule::LaterCommand)
+    } else if ends_in_ping(script) {
+        Some(Rule::Ping)
+    } else if is_curl_without_fail(script) {
+        Some(Rule::CurlWithoutFail)
+    } else {
+        None
+    }
 }
 
 /// `job &`, or `job &>file`, which means the same to dash.
 fn runs_in_background(script: Script<'_>, is_dash: bool) -> bool {
-    let is_detached = |and_or: &AndOr<'_>| {
-        and_or.is_in_background || (is_dash && and_or.tokens.iter().any(redirects_as_in_bash))
-    };
-    let waits = script.steps().any(|step| step.is_one_of("wait"));
-    !waits
-        && script
-            .list
-            .iter()
-            .any(|it| is_detached(it) && has_work(it.tokens))
+    if script.steps().any(|step| step.is_one_of("wait")) {
+        return false;
+    }
+
+    script.list.iter().any(|and_or| {
+        let is_detached =
+            and_or.is_in_background || (is_dash && and_or.tokens.iter().any(redirects_as_in_bash));
+        is_detached && has_work(and_or.tokens)
+    })
 }
 
 pub(super) fn redirects_as_in_bash(token: &ShellToken) -> bool {
@@ -51,28 +54,37 @@ pub(super) fn redirects_as_in_bash(token: &ShellToken) -> bool {
 
 /// `job | gzip`, but not a test such as `ps | grep name || job`.
 fn has_pipe_after_job(script: Script<'_>) -> bool {
-    let hides_work = |pipeline: &Pipeline<'_>| {
-        pipeline
-            .commands
-            .iter()
-            .rev()
-            .skip(1)
-            .any(|it| has_work(it.tokens))
-    };
-    let has_pipe = |and_or: &AndOr<'_>| match &and_or.pipelines[..] {
-        [earlier @ .., last] => {
-            hides_work(last) || earlier.iter().any(|it| hides_work(it) && !ends_in_test(it))
-        }
-        [] => false,
-    };
-    !script.has_pipefail && !exits_with(script, "PIPESTATUS") && counted(script).any(has_pipe)
+    if script.has_pipefail || exits_with(script, "PIPESTATUS") {
+        return false;
+    }
+
+    counted(script).any(|and_or| {
+        let Some((last, earlier)) = and_or.pipelines.split_last() else {
+            return false;
+        };
+        hides_work(last) || earlier.iter().any(|it| hides_work(it) && !ends_in_test(it))
+    })
+}
+
+/// Returns whether a pipeline does work before its last command, whose status alone counts.
+fn hides_work(pipeline: &Pipeline<'_>) -> bool {
+    pipeline
+        .commands
+        .iter()
+        .rev()
+        .skip(1)
+        .any(|command| has_work(command.tokens))
 }
 
 /// `job; date`, `job || echo failed`, or a loop.
 fn has_later_command(script: Script<'_>) -> bool {
-    let Some(last) = script.list.last().filter(|_| !exits_with(script, "$")) else {
+    let Some(last) = script.list.last() else {
         return false;
     };
+    if exits_with(script, "$") {
+        return false;
+    }
+
     let rank_of_last = rank(last);
     let mut unguarded =
         counted(script).filter(|it| !it.is_in_background && !starts(it.tokens, "exit false"));
@@ -89,6 +101,7 @@ fn ends_in_ping(script: Script<'_>) -> bool {
     let Some([earlier @ .., last]) = script.list.last().map(|it| &it.pipelines[..]) else {
         return false;
     };
+
     let is_ping = matches!(&steps(last.tokens)[..], [only] if role_of_step(only) == Role::Ping);
     let mut earlier_steps = earlier.iter().flat_map(|it| steps(it.tokens));
     let follows_job = !last.runs_on_failure
@@ -101,19 +114,27 @@ fn is_curl_without_fail(script: Script<'_>) -> bool {
     let Some((and_or, command)) = script.first_work() else {
         return false;
     };
+
     let is_program =
         matches!(command.kind, CommandKind::Simple) && shell_call(command.tokens).is_none();
-    let lacks_fail = |step: &ShellStep| {
-        let mut options = values_of_option(step, "-f --fail --fail-with-body -K --config");
-        step.is_one_of("curl") && options.next().is_none()
-    };
-    // In `curl URL/start; /opt/job`, curl is not the job.
-    let is_other_job =
-        |step: ShellStep| !step.is_one_of("curl") && role_of_step(&step) == Role::Job;
     is_program
         && script.counts_failure_of(and_or)
-        && steps(command.tokens).iter().any(lacks_fail)
-        && !script.steps().any(is_other_job)
+        && steps(command.tokens)
+            .iter()
+            .any(is_curl_ignoring_http_errors)
+        && !has_job_besides_curl(script)
+}
+
+fn is_curl_ignoring_http_errors(step: &ShellStep) -> bool {
+    let mut options = values_of_option(step, "-f --fail --fail-with-body -K --config");
+    step.is_one_of("curl") && options.next().is_none()
+}
+
+/// In `curl URL/start; /opt/job`, curl is not the job.
+fn has_job_besides_curl(script: Script<'_>) -> bool {
+    script
+        .steps()
+        .any(|step| !step.is_one_of("curl") && role_of_step(&step) == Role::Job)
 }
 
 /// Returns the parts of a script whose failures are meant to count.
@@ -126,8 +147,10 @@ fn counted(script: Script<'_>) -> impl Iterator<Item = &AndOr<'_>> {
 
 /// Returns whether a script has an `exit` with this text in its argument.
 fn exits_with(script: Script<'_>, text: &str) -> bool {
-    let mut exits = script.steps().filter(|step| step.is_one_of("exit"));
-    exits.any(|exit| exit.arguments().any(|word| word.contains(text)))
+    script
+        .steps()
+        .filter(|step| step.is_one_of("exit"))
+        .any(|exit| exit.arguments().any(|word| word.contains(text)))
 }
 
 /// Returns how likely a part of a script is to have the job.
