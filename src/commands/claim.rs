@@ -115,6 +115,7 @@ impl Claim {
             queue: self.queues,
             history: settings.history,
         });
+
         // The store connects while the handlers are installed.
         let (events, relay) = Relay::install_after(|| Events::connecting(store, connects))
             .context("cannot install signal handlers")?;
@@ -144,6 +145,7 @@ impl Claim {
         if console.is_watched() && start.is_none() {
             warn_if_shortened(&self.key, settings, console);
         }
+
         let wanted = self.wanted(claimant, start, settings);
         let mut command = WaitingCommand {
             key: &self.key,
@@ -158,6 +160,7 @@ impl Claim {
             on_outage,
         };
         let obtained = obtain_in_turns(wanted, turns.as_mut(), events, &mut command)?;
+
         if let Err(refusal) = &obtained.answer {
             if let Some(skip) = self.skip_for(refusal) {
                 events.ask(Call::Skip(skip));
@@ -231,6 +234,29 @@ struct WaitingCommand<'a, 'start> {
 }
 
 impl WaitingCommand<'_, '_> {
+    /// Says what the command is waiting for, if that is known, and sets the next reminder.
+    fn explain_wait(&mut self, machine: &Acquisition, error: Option<&StoreError>, now: Tick) {
+        let line = match error {
+            Some(error) => format!("{error}; waiting for the store"),
+            None if !machine.holders().is_empty() => self.busy_line(machine, now),
+            None => {
+                self.remind_at = None;
+                return;
+            }
+        };
+
+        let has_reader = self.is_manual || self.is_watched;
+        let is_reminder = self.remind_at.is_some();
+        let waits_unasked = machine.settling().is_some() && !self.has_wait_option;
+        if has_reader || is_reminder || waits_unasked {
+            self.console.waiting(&line);
+        } else {
+            self.console.info(&line);
+        }
+
+        self.remind_at = Some(now + REMINDER);
+    }
+
     /// Describes the wait for a busy key from the rows last seen. Reading them again would cost the
     /// waiter its place in the server's queue.
     fn busy_line(&self, machine: &Acquisition, now: Tick) -> String {
@@ -240,6 +266,7 @@ impl WaitingCommand<'_, '_> {
         } else {
             sentences::last_seen(self.key, machine.holders(), ago)
         };
+
         let line = sentences::waiting(&obstacle, machine.place());
         match self.remind_at {
             Some(_) => format!("{line}, {} so far", output::rough(now - machine.started())),
@@ -273,6 +300,7 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         if machine.is_learning_place() && !machine.holders().is_empty() && now < place_expected_by {
             return Some(place_expected_by);
         }
+
         let error = if self.is_scheduled {
             machine.last_error()
         } else {
@@ -280,23 +308,12 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         };
         let has_begun_to_fail = error.is_some() && !self.was_failing;
         self.was_failing = error.is_some();
-        if has_begun_to_fail || self.remind_at.is_none_or(|moment| now >= moment) {
-            let is_unasked = machine.settling().is_some() && !self.has_wait_option;
-            let has_reader = self.is_manual || self.is_watched;
-            let urgent = has_reader || self.remind_at.is_some() || is_unasked;
-            let line = match (error, machine.holders()) {
-                (Some(error), _) => Some(format!("{error}; waiting for the store")),
-                (_, []) => None,
-                _ => Some(self.busy_line(machine, now)),
-            };
-            self.remind_at = line.as_ref().map(|_| now + REMINDER);
-            match line {
-                Some(line) if urgent => self.console.waiting(&line),
-                Some(line) => self.console.info(&line),
-                None => {}
-            }
+        let is_reminder_due = self.remind_at.is_none_or(|moment| now >= moment);
+        if has_begun_to_fail || is_reminder_due {
+            self.explain_wait(machine, error, now);
         }
+
         let probe_at = self.probe.advance(machine.asking_since(), self.console);
-        self.remind_at.into_iter().chain(probe_at).min()
+        [self.remind_at, probe_at].into_iter().flatten().min()
     }
 }

@@ -86,7 +86,8 @@ impl Refused {
 
     /// `usage` says who uses the key with how many slots.
     pub(super) fn slots_differ(claim: &Claim, usage: &str) -> Self {
-        let (key, slots) = (&claim.key, claim.terms.slots);
+        let key = &claim.key;
+        let slots = claim.terms.slots;
         let why = format!(
             "\"{key}\" is {usage}, but --slots {slots} was given: all users of a key must give \
              the same number"
@@ -158,42 +159,12 @@ impl Refused {
         refused_start: &RefusedStart<'_>,
         session: Session,
     ) -> Self {
-        let (key, start, remarks) = (&claim.key, refused_start.start, refused_start.remarks);
         if let Refusal::Skipped(skip_reason, rows) = &refusal {
-            if skip_reason.is_served()
-                && let Some(mismatch) =
-                    dropped(key, start, skip_reason, rows, remarks, clock::host_time())
-            {
-                return Self {
-                    kind: RefusalKind::Dropped,
-                    exit: Exit::SUCCESS,
-                    ..Self::busy(claim, mismatch, rows.first())
-                };
-            }
-            let mut busy = Self::busy(
-                claim,
-                output::skipped(key, start, skip_reason, rows),
-                rows.first(),
-            );
-            let (kind, exit) = match skip_reason {
-                SkipReason::Done { .. } | SkipReason::Running | SkipReason::Resolved { .. } => {
-                    (RefusalKind::Served, Exit::SUCCESS)
-                }
-                SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
-                SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
-                SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
-                    let was_interrupted = start.admission.reports_interruption;
-                    if was_interrupted {
-                        busy.advice =
-                            ". The last run was interrupted, so its work may be half done"
-                                .to_owned();
-                    }
-                    let notifies_cron = remarks.reports_last_try || was_interrupted;
-                    (RefusalKind::OutOfTries { notifies_cron }, busy.exit)
-                }
-            };
-            return Self { kind, exit, ..busy };
+            return Self::of_skipped(skip_reason, rows, claim, refused_start);
         }
+
+        let key = &claim.key;
+        let RefusedStart { start, remarks, .. } = refused_start;
         let is_outage = matches!(&refusal, Refusal::Failed(error) if error.is_outage());
         let mut refused = match refusal {
             // A scheduled start has already waited for the store, so do not suggest
@@ -202,28 +173,58 @@ impl Refused {
             other => Self::of(other, claim),
         };
         refused.reason = refused.reason.map(|why| output::not_run(key, start, &why));
+
         if remarks.is_obstacle_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;
             refused.advice = String::new();
             return refused;
         }
-        let status = on_key("status", key);
+
         refused.advice = match refused.kind {
-            RefusalKind::Busy => match diagnosis(session, key) {
-                Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
-                None => format!("; see '{status}'"),
-            },
-            // The fault may be this host's alone.
-            _ => match rerun_line(key, start, refused_start.details, refused_start.command)
-                .filter(|_| is_outage)
-            {
-                Some(line) => format!(
-                    "; if '{status}' shows that no other host has run it, export any variables that \
-                     the job needs, and run this once that is fixed: {line}"
-                ),
-                None => format!("; '{status}' on another host shows whether it has run"),
-            },
+            RefusalKind::Busy => advice_for_busy_key(session, key),
+            _ => advice_after_fault(key, refused_start, is_outage),
         };
+        refused
+    }
+
+    fn of_skipped(
+        skip_reason: &SkipReason,
+        rows: &[Holder],
+        claim: &Claim,
+        refused_start: &RefusedStart<'_>,
+    ) -> Self {
+        let key = &claim.key;
+        let RefusedStart { start, remarks, .. } = refused_start;
+        if skip_reason.is_served()
+            && let Some(mismatch) =
+                dropped(key, start, skip_reason, rows, remarks, clock::host_time())
+        {
+            return Self {
+                kind: RefusalKind::Dropped,
+                exit: Exit::SUCCESS,
+                ..Self::busy(claim, mismatch, rows.first())
+            };
+        }
+
+        let reason = output::skipped(key, start, skip_reason, rows);
+        let mut refused = Self::busy(claim, reason, rows.first());
+        match skip_reason {
+            SkipReason::Done { .. } | SkipReason::Running | SkipReason::Resolved { .. } => {
+                refused.kind = RefusalKind::Served;
+                refused.exit = Exit::SUCCESS;
+            }
+            SkipReason::Overrun => refused.kind = RefusalKind::Excused,
+            SkipReason::TooLate => refused.kind = RefusalKind::Busy,
+            SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
+                let was_interrupted = start.admission.reports_interruption;
+                let notifies_cron = remarks.reports_last_try || was_interrupted;
+                refused.kind = RefusalKind::OutOfTries { notifies_cron };
+                if was_interrupted {
+                    refused.advice =
+                        ". The last run was interrupted, so its work may be half done".to_owned();
+                }
+            }
+        }
         refused
     }
 
@@ -234,25 +235,47 @@ impl Refused {
 
     /// Prints the message, and returns the exit status.
     pub(super) fn print(&self, console: Console) -> Exit {
-        if let Some(reason) = &self.reason {
-            let line = format!("{reason}{}", self.advice);
-            match self.kind {
-                _ if self.is_repeated => console.waiting(&line),
-                RefusalKind::OutOfTries {
-                    notifies_cron: false,
-                } if console.mailed => console.waiting(&line),
-                RefusalKind::OutOfTries { .. } => console.refusal(&ErrorMessage::from_line(&line)),
-                RefusalKind::Busy | RefusalKind::Overtaken => {
-                    console.refusal(&ErrorMessage::new(reason, &self.advice))
-                }
-                RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
-                RefusalKind::Error | RefusalKind::ErrorAfterHook => {
-                    console.error(&ErrorMessage::from_line(&line))
-                }
-                RefusalKind::Served | RefusalKind::Excused => console.waiting(&line),
+        let Some(reason) = &self.reason else {
+            return self.exit;
+        };
+
+        let line = format!("{reason}{}", self.advice);
+        match self.kind {
+            _ if self.is_repeated => console.waiting(&line),
+            RefusalKind::OutOfTries {
+                notifies_cron: false,
+            } if console.mailed => console.waiting(&line),
+            RefusalKind::OutOfTries { .. } => console.refusal(&ErrorMessage::from_line(&line)),
+            RefusalKind::Busy | RefusalKind::Overtaken => {
+                console.refusal(&ErrorMessage::new(reason, &self.advice))
             }
+            RefusalKind::Dropped | RefusalKind::Interrupted => console.warn(&line),
+            RefusalKind::Error | RefusalKind::ErrorAfterHook => {
+                console.error(&ErrorMessage::from_line(&line))
+            }
+            RefusalKind::Served | RefusalKind::Excused => console.waiting(&line),
         }
         self.exit
+    }
+}
+
+fn advice_for_busy_key(session: Session, key: &Key) -> String {
+    let status = on_key("status", key);
+    match diagnosis(session, key) {
+        Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
+        None => format!("; see '{status}'"),
+    }
+}
+
+/// The fault may be this host's alone, so the user has to check whether another host has run the job.
+fn advice_after_fault(key: &Key, refused: &RefusedStart<'_>, is_outage: bool) -> String {
+    let status = on_key("status", key);
+    match rerun_line(key, refused.start, refused.details, refused.command) {
+        Some(line) if is_outage => format!(
+            "; if '{status}' shows that no other host has run it, export any variables that \
+             the job needs, and run this once that is fixed: {line}"
+        ),
+        _ => format!("; '{status}' on another host shows whether it has run"),
     }
 }
 
@@ -266,6 +289,7 @@ fn rerun_line(
     if !config::is_recorded_exactly(command) {
         return None;
     }
+
     let job = config::claimant(command, None).command;
     let line = RunLine {
         job: &job,

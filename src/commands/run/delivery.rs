@@ -56,9 +56,10 @@ impl Delivery {
             return;
         }
         self.conclude(true);
-        let end = clock::now() + limit;
-        while let (Some(capture), None) = (&self.capture, &self.faults) {
-            let left = PollTimeout::try_from(end - clock::now()).unwrap_or(PollTimeout::ZERO);
+
+        let deadline = clock::now() + limit;
+        while let Some(capture) = self.unfinished_capture() {
+            let left = PollTimeout::try_from(deadline - clock::now()).unwrap_or(PollTimeout::ZERO);
             match poll(&mut [PollFd::new(capture.as_fd(), PollFlags::POLLIN)], left) {
                 Ok(1..) => self.read_report(),
                 Err(Errno::EINTR) => {}
@@ -70,8 +71,8 @@ impl Delivery {
     /// Waits briefly for the output to be passed on, so that dblock's own messages follow it.
     pub(super) fn begin(&mut self, succeeded: bool, events: &mut Events) {
         self.conclude(succeeded);
-        let limit = clock::now() + TIMEOUT;
-        while clock::now() < limit && self.listen(Some(limit), events) {}
+        let deadline = clock::now() + TIMEOUT;
+        while clock::now() < deadline && self.listen(Some(deadline), events) {}
     }
 
     /// Stores the last lines with the history. This is the last call to the store.
@@ -79,6 +80,7 @@ impl Delivery {
         if self.tail.is_empty() {
             return;
         }
+
         events.ask(Call::KeepOutput(grant.clone(), self.tail.clone()));
         for incoming in events.dismiss_store_within(TIMEOUT) {
             self.interrupted |= asks_to_stop(&incoming);
@@ -97,14 +99,18 @@ impl Delivery {
     /// Describes the loss of output, if any is known yet.
     pub(super) fn loss(&self) -> Option<String> {
         let faults = self.faults.as_ref()?;
-        let is_cut_off = faults.is_cut_off && self.must_arrive;
-        let cut_off = is_cut_off.then_some("its reader has closed the pipe");
-        let why = faults.lost.as_deref().or(cut_off)?;
+        let why = match faults.lost.as_deref() {
+            Some(why) => why,
+            None if faults.is_cut_off && self.must_arrive => "its reader has closed the pipe",
+            None => return None,
+        };
         Some(format!("some of the job's output was lost: {why}"))
     }
 
     pub(super) fn print_faults(&self, console: Console) {
-        if let Some(why) = self.faults.as_ref().and_then(|all| all.not_held.as_ref()) {
+        if let Some(faults) = &self.faults
+            && let Some(why) = &faults.not_held
+        {
             console.warn(&format_args!(
                 "warning: the job's output could not be held back in {why}; set TMPDIR to a \
                  directory with free space"
@@ -116,16 +122,25 @@ impl Delivery {
     }
 
     /// Waits for one event, and returns whether there is more to wait for.
-    fn listen(&mut self, limit: Option<Tick>, events: &mut Events) -> bool {
-        let (Some(capture), None) = (&self.capture, &self.faults) else {
+    fn listen(&mut self, deadline: Option<Tick>, events: &mut Events) -> bool {
+        let Some(capture) = self.unfinished_capture() else {
             return false;
         };
-        let Ok(happened) = events.wait(limit, Some(capture.as_fd())) else {
+        let Ok(incoming) = events.wait(deadline, Some(capture.as_fd())) else {
             return false;
         };
-        self.interrupted |= happened.iter().any(asks_to_stop);
+
+        self.interrupted |= incoming.iter().any(asks_to_stop);
         self.read_report();
         true
+    }
+
+    /// Returns the capture process, until it has reported that all output has been dealt with.
+    fn unfinished_capture(&self) -> Option<&Capture> {
+        if self.faults.is_some() {
+            return None;
+        }
+        self.capture.as_ref()
     }
 
     fn read_report(&mut self) {

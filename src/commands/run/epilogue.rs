@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::libc::O_NONBLOCK;
@@ -14,7 +14,7 @@ use crate::commands::refusal::{RefusalKind, Refused};
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
-use crate::lock::{Key, to_millis};
+use crate::lock::{Holder, Key, to_millis};
 use crate::masking::shown_command;
 use crate::output::{self, Console};
 use crate::schedule::ScheduledStart;
@@ -59,6 +59,7 @@ impl Epilogue {
         events: Option<&mut Events>,
     ) -> Exit {
         let exit = refused.print(console);
+
         let (outcome, hook) = match refused.kind {
             RefusalKind::Busy | RefusalKind::Excused => ("busy", Some(Hook::Busy)),
             RefusalKind::Served | RefusalKind::Dropped => ("served", None),
@@ -87,25 +88,17 @@ impl Epilogue {
             holder: holder.map(|row| StatusRow::new(row, &[])),
         };
         self.write_report(&report, console);
+
         let Some(hook) = hook else { return exit };
         let mut variables = vec![("DBLOCK_WAITED_MS", report.waited_ms.to_string())];
         variables.extend(report.due.variables());
         if let Some(row) = holder {
-            let who = &row.claimant;
-            variables.extend([
-                ("DBLOCK_HOLDER_HOST", who.host.clone()),
-                ("DBLOCK_HOLDER_PID", who.pid.to_string()),
-                ("DBLOCK_HOLDER_USER", who.user.clone()),
-                ("DBLOCK_HOLDER_COMMAND", shown_command(&who.command)),
-                ("DBLOCK_HOLDER_NOTE", who.note.clone().unwrap_or_default()),
-                ("DBLOCK_HOLDER_OWNER", row.grant.owner.to_string()),
-                ("DBLOCK_HOLDER_HELD_MS", to_millis(row.held).to_string()),
-            ]);
+            variables.extend(holder_variables(row));
         }
-        let reason = report.reason.as_deref();
+
         let call = HookCall {
             outcome,
-            reason,
+            reason: report.reason.as_deref(),
             variables,
         };
         self.run_hook(hook, call, console, events);
@@ -114,15 +107,7 @@ impl Epilogue {
 
     pub(super) fn write_report(&self, report: &RunReport<'_>, console: Console) {
         let Some(path) = &self.report else { return };
-        let write = || -> io::Result<()> {
-            let text = output::json(report)?;
-            let mut options = File::options();
-            options.write(true).create(true).truncate(true);
-            // A pipe without a reader must not block dblock.
-            let mut file = options.custom_flags(O_NONBLOCK).open(expand_home(path))?;
-            file.write_all(text.as_bytes())
-        };
-        if let Err(error) = write() {
+        if let Err(error) = write_json(path, report) {
             let path = path.display();
             console.warn(&format!("warning: cannot write the report {path}: {error}"));
         }
@@ -144,21 +129,51 @@ impl Epilogue {
             Hook::Success => ("--on-success", &self.on_success),
         };
         let command = command.as_ref()?;
+
         let mut variables = call.variables;
         variables.extend([
             ("DBLOCK_KEY", self.key.to_string()),
             ("DBLOCK_OUTCOME", call.outcome.to_owned()),
             ("DBLOCK_REASON", call.reason.unwrap_or_default().to_owned()),
         ]);
-        let error = RunningHook::start(command, self.hidden, &variables)
-            .and_then(|hook| await_hook(hook, events))
-            .err()?;
+
+        let result = RunningHook::start(command, self.hidden, &variables)
+            .and_then(|hook| await_hook(hook, events));
+        let Err(error) = result else {
+            return None;
+        };
+
         console.warn(&format_args!("warning: the {option} command {error}"));
         match error {
             HookError::Interrupted(sig) => Some(sig),
             HookError::Io(_) | HookError::Failed(_) | HookError::TimedOut(_) => None,
         }
     }
+}
+
+fn holder_variables(row: &Holder) -> Vec<(&'static str, String)> {
+    let who = &row.claimant;
+    vec![
+        ("DBLOCK_HOLDER_HOST", who.host.clone()),
+        ("DBLOCK_HOLDER_PID", who.pid.to_string()),
+        ("DBLOCK_HOLDER_USER", who.user.clone()),
+        ("DBLOCK_HOLDER_COMMAND", shown_command(&who.command)),
+        ("DBLOCK_HOLDER_NOTE", who.note.clone().unwrap_or_default()),
+        ("DBLOCK_HOLDER_OWNER", row.grant.owner.to_string()),
+        ("DBLOCK_HOLDER_HELD_MS", to_millis(row.held).to_string()),
+    ]
+}
+
+fn write_json(path: &Path, report: &RunReport<'_>) -> io::Result<()> {
+    let text = output::json(report)?;
+    let mut file = File::options()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        // A pipe without a reader must not block dblock.
+        .custom_flags(O_NONBLOCK)
+        .open(expand_home(path))?;
+    file.write_all(text.as_bytes())
 }
 
 /// Waits until the hook has ended. With `events`, a signal that would end dblock interrupts the
@@ -168,8 +183,10 @@ fn await_hook(hook: RunningHook, events: Option<&mut Events>) -> Result<(), Hook
         return hook.wait(|| {});
     };
     hook.wait_with(|length| {
-        let happened = events.wait(Some(clock::now() + length), None)?;
-        let mut signals = happened.iter().filter_map(Incoming::signal);
-        Ok(signals.find(|sig| sig.ends_by_default()))
+        let incoming = events.wait(Some(clock::now() + length), None)?;
+        Ok(incoming
+            .iter()
+            .filter_map(Incoming::signal)
+            .find(|sig| sig.ends_by_default()))
     })
 }

@@ -49,6 +49,7 @@ impl RunMail {
     ) -> Option<MailRole> {
         let start = start?;
         self.store.reset();
+
         if let Outcome::NotStarted(_) = outcome {
             return self.program.role_of(start.started, start.period());
         }

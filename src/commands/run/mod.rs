@@ -32,7 +32,10 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
+use crate::lock::Key;
 use crate::output::{self, Console};
+use crate::schedule::ScheduledStart;
+use crate::store::Endpoint;
 use crate::system::clock;
 use crate::system::signals::Inherited;
 
@@ -41,12 +44,14 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let outers = config::outer_leases()?;
     let settings = session.settings_if_any()?;
     let spec = RunSpec::new(args, settings);
-    let RunSpec {
-        claim, epilogue, ..
-    } = &spec;
+    let claim = &spec.claim;
+    let epilogue = &spec.epilogue;
 
     // Prepare. Fork first: the check for an enclosing lease may leave a thread behind.
-    let helpers = settings.map(|_| fork_helpers(&spec)).transpose()?;
+    let helpers = match settings {
+        Some(_) => Some(fork_helpers(&spec)?),
+        None => None,
+    };
     match enclosing_lease(claim, spec.reentrant, settings, &outers) {
         Ok(None) => {}
         Ok(Some((record, place))) => {
@@ -55,52 +60,47 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         }
         Err(refused) => return Ok(epilogue.refuse(refused, None, Duration::ZERO, console, None)),
     }
-    let (settings, helpers) = settings
-        .zip(helpers)
-        .ok_or_else(config::nothing_configured)?;
+
+    // Only a run under the lease of an enclosing job can do without a store.
+    let (Some(settings), Some(helpers)) = (settings, helpers) else {
+        return Err(config::nothing_configured().into());
+    };
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
 
     // Acquire.
-    let store = &settings.endpoint;
+    let store = settings.endpoint.as_ref();
     let console = setup.console;
     let scheduled_start = setup.scheduled_start.take();
-    let started = clock::now();
-    console.info(&format_args!(
-        "asking {} for \"{}\"",
-        store.identity(),
-        claim.key
-    ));
-    if let Some(start) = &scheduled_start
-        && !start.head_start_of_others().is_zero()
-    {
-        let head_start = output::exactly(start.head_start_of_others());
-        console.info(&format_args!(
-            "letting the preferred hosts go first, for {head_start}, unless the job is done"
-        ));
-    }
-    let claimant = setup.claimant.clone();
-    let events = &mut setup.events;
     let start = scheduled_start.as_ref();
-    let mut outage = OutageAlarm::new(epilogue, start, started, console);
-    let on_outage = &mut |error: &_, length, events: &mut _| outage.observe(error, length, events);
+    let asked_at = clock::now();
+    log_request(store, &claim.key, start, console);
+
+    let mut outage = OutageAlarm::new(epilogue, start, asked_at, console);
     let turns = setup.turns.take();
+    let on_outage = &mut |error: &_, length, events: &mut _| outage.observe(error, length, events);
     let scheduled = start.map(|start| ScheduledWait {
         start,
         turns,
         on_outage,
     });
-    let obtained = claim.acquire_with_progress(claimant, scheduled, settings, events, console)?;
-    let waited = clock::now() - started;
+
+    let claimant = setup.claimant.clone();
+    let obtained =
+        claim.acquire_with_progress(claimant, scheduled, settings, &mut setup.events, console)?;
+    let waited = clock::now() - asked_at;
     setup.scheduled_start = obtained.scheduled_start;
 
     // Run, or explain why not.
-    let mail = console
-        .mailed
-        .then(|| RunMail::of(&claim.key, &**store, &setup.claimant.host));
+    let mail = if console.mailed {
+        Some(RunMail::of(&claim.key, store, &setup.claimant.host))
+    } else {
+        None
+    };
     match obtained.answer {
-        Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(mail),
+        Ok(granted) => Runner::new(&spec, setup, granted, waited, store).run_job(mail),
         Err(refusal) => {
             setup.guard.dismiss();
+
             let start = setup.scheduled_start.as_ref();
             let has_hook_run = outage.has_run_hook_for(&refusal);
             let mut refused = spec.refused(refusal, start, &obtained.remarks, mail, session);
@@ -109,6 +109,19 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             }
             Ok(epilogue.refuse(refused, start, waited, console, Some(&mut setup.events)))
         }
+    }
+}
+
+fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, console: Console) {
+    console.info(&format_args!("asking {} for \"{key}\"", store.identity()));
+
+    if let Some(start) = start
+        && !start.head_start_of_others().is_zero()
+    {
+        let head_start = output::exactly(start.head_start_of_others());
+        console.info(&format_args!(
+            "letting the preferred hosts go first, for {head_start}, unless the job is done"
+        ));
     }
 }
 
@@ -130,9 +143,13 @@ fn run_under(
         "\"{}\" is held by the enclosing job; running under token {}",
         record.grant.key, record.grant.token
     ));
+
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
     let job = spec.job(Inherited::now(mask));
-    let outcome = Outcome::NotStarted(child::replace(&job, &job_variables(record, place)));
+    let fault = child::replace(&job, &job_variables(record, place));
+
+    // `replace` returns only if the command could not be started.
+    let outcome = Outcome::NotStarted(fault);
     if let Some(why) = spec.why_ended(&outcome) {
         console.warn(&why);
     }

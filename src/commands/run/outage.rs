@@ -51,9 +51,11 @@ impl<'a> OutageAlarm<'a> {
             return None;
         }
         self.is_raised = true;
+
         let waited = to_millis(clock::now() - self.started);
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
         variables.extend(DueTimes::of(Some(start)).variables());
+
         let reason = output::not_run_yet(&self.epilogue.key, start, error);
         let call = HookCall {
             outcome: "error",

@@ -41,12 +41,12 @@ impl RunResult {
     }
 
     fn of_job(spec: &RunSpec, outcome: &Outcome, machine: &Supervisor) -> Self {
-        // Any other outcome has a cause of its own, such as `--timeout`.
-        let stop_signal = machine
-            .stop_signal()
-            .filter(|_| matches!(outcome, Outcome::Ended(_)));
-        let key = &spec.claim.key;
-        let plain = Self {
+        let stop_signal = match outcome {
+            Outcome::Ended(_) => machine.stop_signal(),
+            // Any other outcome has a cause of its own, such as `--timeout`.
+            _ => None,
+        };
+        let mut result = Self {
             ending: outcome.ending(),
             exit: Exit::after(outcome),
             succeeded: spec.plan.accepted.is_success(outcome),
@@ -54,40 +54,37 @@ impl RunResult {
             stop_signal,
             end_cause: end_cause(outcome, stop_signal),
         };
-        if !(plain.succeeded && machine.was_cut_short()) {
-            return plain;
-        }
-        Self {
-            ending: Ending::Interrupted,
-            succeeded: false,
-            end_cause: JobEndCause::Interrupted,
-            reason: Some(format!(
+
+        if result.succeeded && machine.was_cut_short() {
+            let key = &spec.claim.key;
+            result.ending = Ending::Interrupted;
+            result.succeeded = false;
+            result.end_cause = JobEndCause::Interrupted;
+            result.reason = Some(format!(
                 "the job under \"{key}\" was told to stop, so it does not count as done"
-            )),
-            ..plain
+            ));
         }
+        result
     }
 
     /// Adds a loss of output. The job could not see that its writes failed, so dblock fails in its
     /// place.
     pub(super) fn with_loss(&self, loss: Option<String>) -> Self {
-        let is_zero = self.exit.status() == Some(0);
-        if loss.is_none() || !(self.succeeded || is_zero) {
-            return self.clone();
+        let exited_with_zero = self.exit.status() == Some(0);
+        let looks_successful = self.succeeded || exited_with_zero;
+
+        let mut result = self.clone();
+        if loss.is_some() && looks_successful {
+            result.succeeded = false;
+            result.reason = loss;
+            if exited_with_zero {
+                result.exit = Status::Internal.into();
+            }
         }
-        Self {
-            exit: if is_zero {
-                Status::Internal.into()
-            } else {
-                self.exit
-            },
-            succeeded: false,
-            reason: loss,
-            ..self.clone()
-        }
+        result
     }
 
-    /// Records the stop signal in `context`, and the cause of the job's end in `due`.
+    /// Records the stop signal in `context`, and the cause of the job's end in `start`.
     pub(super) fn note_in(&self, context: &mut RunContext, start: Option<&mut ScheduledStart>) {
         context.details.stopped_by = self.stop_signal.map(signals::name);
         if let Some(start) = start {

@@ -8,7 +8,7 @@ use anyhow::Error;
 use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
-use super::epilogue::{Hook, HookCall};
+use super::epilogue::{Epilogue, Hook, HookCall};
 use super::mail::RunMail;
 use super::result::RunResult;
 use super::setup::Setup;
@@ -23,7 +23,7 @@ use crate::lease::acquire::Granted;
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::{End, Entry, Grant, Owner, to_millis};
-use crate::output;
+use crate::output::{self, Console};
 use crate::store::{Endpoint, Released, RunContext};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
@@ -68,11 +68,13 @@ impl<'a> Runner<'a> {
         waited: Duration,
         store: &dyn Endpoint,
     ) -> Self {
-        let (grant, took) = (granted.grant, output::exactly(waited));
+        let grant = granted.grant;
+        let took = output::exactly(waited);
         setup.console.info(&format_args!(
             "\"{}\" granted with token {} to owner {} in {took}",
             grant.key, grant.token, grant.owner
         ));
+
         Self {
             context: spec.context(setup.scheduled_start.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
@@ -101,16 +103,27 @@ impl<'a> Runner<'a> {
         let console = self.setup.console;
         let epilogue = &self.spec.epilogue;
         let acquired_at = epilogue.report.as_ref().map(|_| output::now_in_rfc3339());
-        let (outcome, ended) = self.supervise()?;
+        let (outcome, job_result) = self.supervise()?;
+
         let grant = &self.record.grant;
-        let held_ms = to_millis(self.held());
-        let due_times = DueTimes::of(self.setup.scheduled_start.as_ref());
+        let start = self.setup.scheduled_start.as_ref();
+        let finished = FinishedRun {
+            epilogue,
+            console,
+            grant,
+            acquired_at,
+            waited: self.waited,
+            held: self.held(),
+            renewals: self.renewals,
+            due_times: DueTimes::of(start),
+        };
 
         let events = &mut self.setup.events;
         let mut delivery = self.delivery;
-        delivery.begin(ended.succeeded, events);
-        let result = ended.with_loss(delivery.loss());
-        if self.setup.scheduled_start.is_some() || !result.succeeded || result.was_interrupted() {
+        delivery.begin(job_result.succeeded, events);
+        let result = job_result.with_loss(delivery.loss());
+
+        if start.is_some() || !result.succeeded || result.was_interrupted() {
             events.ask(Call::KeepContext(grant.clone(), self.context));
         }
         if self.spec.keep_output && !result.succeeded {
@@ -119,55 +132,19 @@ impl<'a> Runner<'a> {
         events.dismiss_store();
         self.setup.guard.dismiss();
 
-        let role =
-            mail.and_then(|mail| mail.role_after(&outcome, self.setup.scheduled_start.as_ref()));
-        ended.print(&outcome, role, console);
-        if self.setup.scheduled_start.is_none() {
+        let role = mail.and_then(|mail| mail.role_after(&outcome, start));
+        job_result.print(&outcome, role, console);
+        if start.is_none() {
             if !self.is_history_full {
                 self.setup.full_history.reset();
             } else if !result.succeeded {
                 self.setup.full_history.print(&grant.key, console);
             }
         }
-        let report = |result: &RunResult| RunReport {
-            outcome: result.ending.as_str(),
-            status: result.exit.status(),
-            signal: result.exit.signal(),
-            key: &grant.key,
-            slot: Some(grant.slot),
-            owner: Some(&grant.owner),
-            token: Some(grant.token),
-            acquired_at: acquired_at.clone(),
-            waited_ms: to_millis(self.waited),
-            held_ms: Some(held_ms),
-            renewals: self.renewals,
-            reason: result.reason.clone(),
-            interrupted: result.was_interrupted(),
-            holder: None,
-            due: due_times.clone(),
-        };
-        let mut written = report(&result);
-        epilogue.write_report(&written, console);
 
-        let run_hook = |hook, reason: Option<&str>, events: &mut Events| {
-            let mut variables = grant_variables(grant);
-            variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
-            variables.extend(due_times.variables());
-            let outcome = result.ending.as_str();
-            let call = HookCall {
-                outcome,
-                reason,
-                variables,
-            };
-            epilogue.run_hook(hook, call, console, Some(events));
-        };
-        if !result.succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
-            if let (Outcome::Ended(ended), None) = (&outcome, &result.reason) {
-                written.reason = Some(format!("the job under \"{}\" failed: {ended}", grant.key));
-            }
-            let is_lost = matches!(outcome, Outcome::Lost(..));
-            let hook = if is_lost { Hook::Lost } else { Hook::Failure };
-            run_hook(hook, written.reason.as_deref(), events);
+        finished.write_report(&result);
+        if !result.succeeded {
+            finished.run_failure_hook(&outcome, &result, events);
         }
 
         // If the job was stopped, dblock exits at once and the capture process delivers the output.
@@ -175,20 +152,23 @@ impl<'a> Runner<'a> {
             delivery.await_reader(events);
         }
         delivery.print_faults(console);
+
         // Behind a slow reader, output can be lost after the report was written.
-        let result = ended.with_loss(delivery.loss());
-        if result.exit.status() != written.status {
-            epilogue.write_report(&report(&result), console);
+        let final_result = job_result.with_loss(delivery.loss());
+        if final_result.exit.status() != result.exit.status() {
+            finished.write_report(&final_result);
         }
+
         // This hook comes last, because only now is it certain that the run has not failed.
         // A job that was told to stop may exit with 0, and have done only half of its work.
-        if result.succeeded && !result.was_interrupted() {
+        if final_result.succeeded && !final_result.was_interrupted() {
             let reason = format!("the job under \"{}\" succeeded", grant.key);
-            run_hook(Hook::Success, Some(&reason), events);
+            finished.run_hook(Hook::Success, &final_result, Some(&reason), events);
         }
-        Ok(result.exit)
+        Ok(final_result.exit)
     }
 
+    /// Executes the supervisor's actions and passes it the events, until it finishes the run.
     fn supervise(&mut self) -> io::Result<(Outcome, RunResult)> {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
         let mut actions = VecDeque::from(first);
@@ -196,34 +176,38 @@ impl<'a> Runner<'a> {
             self.setup
                 .lease_file
                 .publish(&self.record, machine.standing());
+
+            // An action can cause an event at once, as a failed start does. The supervisor gets
+            // that event before the next action is executed.
             let mut events = Vec::new();
-            while events.is_empty()
-                && let Some(action) = actions.pop_front()
-            {
+            while let Some(action) = actions.pop_front() {
                 if let Action::Finish(outcome) = action {
                     let result = RunResult::of(self.spec, &outcome, &machine);
                     return Ok((outcome, result));
                 }
-                events.extend(self.execute(action, &machine));
+                if let Some(event) = self.execute(action, &machine) {
+                    events.push(event);
+                    break;
+                }
             }
-            let mut incoming = Vec::new();
-            if events.is_empty() {
-                let soon = self.setup.guard.must_look().then(|| clock::now() + POLL);
-                let until = machine.wake_at().into_iter().chain(soon).min();
-                incoming = self.setup.events.wait(until, self.setup.guard.socket())?;
-            }
+
+            let mut incoming = if events.is_empty() {
+                self.wait(&machine)?
+            } else {
+                Vec::new()
+            };
+
             // Read the clock before the guard's reports. If dblock is suspended after this line,
             // the supervisor must get the reports from that pause before it sees the later time.
             let now = clock::now();
             // The reports come first: they happened before dblock woke up.
             for report in self.setup.guard.reports() {
-                events.extend(self.on_report(report));
+                if let Some(event) = self.on_report(report) {
+                    events.push(event);
+                }
             }
-            let job_end = events.iter().find_map(|event| match event {
-                Event::JobEnded(ended) => Some(*ended),
-                _ => None,
-            });
-            if let Some(ended) = job_end {
+
+            if let Some(ended) = job_end(&events) {
                 // A signal may have arrived after the wait returned, but before the job ended.
                 incoming.extend(self.setup.events.pending_signals());
                 if machine.is_undisturbed() && may_be_shutdown(ended) {
@@ -231,15 +215,22 @@ impl<'a> Runner<'a> {
                 }
             }
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
+
             actions.extend(machine.handle_all(events, now));
         }
+    }
+
+    /// Waits for a signal, the store, the guard, or the supervisor's next deadline.
+    fn wait(&mut self, machine: &Supervisor) -> io::Result<Vec<Incoming>> {
+        let poll_at = self.setup.guard.must_look().then(|| clock::now() + POLL);
+        let until = [machine.wake_at(), poll_at].into_iter().flatten().min();
+        self.setup.events.wait(until, self.setup.guard.socket())
     }
 
     /// Waits a moment for the signal of a shutdown, which may reach the job before dblock.
     fn await_stop_signal(&mut self, incoming: &mut Vec<Incoming>) -> io::Result<()> {
         let until = clock::now() + SHUTDOWN_SPREAD;
-        let asks_to_stop = |one: &Incoming| one.signal().is_some_and(Sig::asks_to_stop);
-        while !incoming.iter().any(asks_to_stop) && clock::now() < until {
+        while !has_stop_signal(incoming) && clock::now() < until {
             incoming.extend(self.setup.events.wait(Some(until), None)?);
         }
         Ok(())
@@ -267,6 +258,7 @@ impl<'a> Runner<'a> {
             // Signals such as Ctrl-C now reach dblock, which forwards them to the job's remaining processes.
             self.take_terminal_back();
         }
+
         Some(match report {
             Report::Ready => return None,
             Report::Started(_) => Event::Started,
@@ -286,7 +278,8 @@ impl<'a> Runner<'a> {
             Report::Left => Event::JobLeft,
             Report::Expired => Event::GuardExpired,
             Report::Survivors(pids) => {
-                let (key, why) = (&self.record.grant.key, self.survivors_to_report.take()?);
+                let why = self.survivors_to_report.take()?;
+                let key = &self.record.grant.key;
                 self.setup.console.survivors(key, why, &pids);
                 return None;
             }
@@ -321,18 +314,30 @@ impl<'a> Runner<'a> {
     /// neither. The exception is a foreground pipeline, where a stop is the only sign that the job
     /// needs the terminal.
     fn align_job(&mut self) {
-        let waits = terminal::in_pipeline()
-            && (self.setup.terminal.as_ref()).is_some_and(|tty| tty.is_in_foreground(getpgrp()));
-        if !waits && terminal::is_orphaned() {
+        let is_foreground_pipeline = terminal::in_pipeline() && self.is_in_foreground();
+        if !is_foreground_pipeline && terminal::is_orphaned() {
             self.setup.guard.orphan_job();
+        }
+    }
+
+    fn is_in_foreground(&self) -> bool {
+        match &self.setup.terminal {
+            Some(terminal) => terminal.is_in_foreground(getpgrp()),
+            None => false,
         }
     }
 
     /// Returns the event that the action causes at once, if any.
     fn execute(&mut self, action: Action, machine: &Supervisor) -> Option<Event> {
-        let (grant, events) = (&self.record.grant, &self.setup.events);
+        let grant = &self.record.grant;
+        let events = &self.setup.events;
+
         match action {
-            Action::Start(deadline) => return self.start(deadline).err().map(Event::NotStarted),
+            Action::Start(deadline) => {
+                if let Err(fault) = self.start(deadline) {
+                    return Some(Event::NotStarted(fault));
+                }
+            }
             Action::Extend(deadline) => self.setup.guard.extend(deadline),
             Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
             Action::Peek(deadline) => events.ask(Call::Peek(grant.clone(), deadline)),
@@ -355,7 +360,9 @@ impl<'a> Runner<'a> {
             Action::ContinueGroup => signals::continue_group(),
             Action::SignalGroup(number) => signals::send_to_group(number),
             Action::Say(note) => {
-                self.renewals += u64::from(matches!(note, Note::Renewed(_)));
+                if let Note::Renewed(_) = note {
+                    self.renewals += 1;
+                }
                 self.setup.console.note(&grant.key, &note);
             }
             Action::Record(outcome) => {
@@ -372,8 +379,11 @@ impl<'a> Runner<'a> {
         let entry = machine
             .outcome()
             .map(|outcome| self.entry(outcome, machine));
-        let (grant, events) = (&self.record.grant, &self.setup.events);
+
+        let grant = &self.record.grant;
+        let events = &self.setup.events;
         events.forget(&grant.key, std::mem::take(&mut self.former));
+
         let start = self.setup.scheduled_start.as_ref();
         events.ask(self.spec.release(grant, end, entry, start, &self.context));
     }
@@ -384,6 +394,7 @@ impl<'a> Runner<'a> {
         if self.setup.terminal.is_some() || self.waited > NO_WAIT {
             self.align_job();
         }
+
         let place = self.setup.lease_file.place();
         let mut held = self.setup.outers.clone();
         held.push(Outer {
@@ -391,12 +402,13 @@ impl<'a> Runner<'a> {
             owner: self.record.grant.owner.clone(),
             place: Some(*place),
         });
+
         let mut variables = job_variables(&self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
-        let due_times = DueTimes::of(self.setup.scheduled_start.as_ref())
-            .variables()
-            .into_iter();
-        variables.extend(due_times.map(|(name, value)| (name.to_owned(), value)));
+        for (name, value) in DueTimes::of(self.setup.scheduled_start.as_ref()).variables() {
+            variables.push((name.to_owned(), value));
+        }
+
         self.setup.guard.start(variables, deadline)
     }
 
@@ -415,16 +427,19 @@ impl<'a> Runner<'a> {
 
     /// Returns the run's entry for the history, and completes the records that go with it.
     fn entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
-        let result = RunResult::of(self.spec, outcome, machine);
-        if result.succeeded {
+        let job_result = RunResult::of(self.spec, outcome, machine);
+        if job_result.succeeded {
             // Keep this wait short, because the release must still reach the store before the lease
             // expires.
             let limit = self.spec.plan.lease.line.call_limit() / 4;
             self.delivery.confirm(limit);
         }
-        let result = result.with_loss(self.delivery.loss());
+
+        let result = job_result.with_loss(self.delivery.loss());
         result.note_in(&mut self.context, self.setup.scheduled_start.as_mut());
-        let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
+
+        let grant = self.record.grant.clone();
+        let claimant = self.setup.claimant.clone();
         Box::new(Entry {
             waited: Some(self.waited),
             held: self.held(),
@@ -437,6 +452,88 @@ impl<'a> Runner<'a> {
     fn held(&self) -> Duration {
         self.gone_at.unwrap_or_else(clock::now) - self.granted_at
     }
+}
+
+/// What `--report` and the hooks are told about a run that got its lock, apart from its result.
+struct FinishedRun<'a> {
+    epilogue: &'a Epilogue,
+    console: Console,
+    grant: &'a Grant,
+    /// Set only with `--report`.
+    acquired_at: Option<String>,
+    waited: Duration,
+    held: Duration,
+    renewals: u64,
+    due_times: DueTimes,
+}
+
+impl FinishedRun<'_> {
+    fn write_report(&self, result: &RunResult) {
+        let report = RunReport {
+            outcome: result.ending.as_str(),
+            status: result.exit.status(),
+            signal: result.exit.signal(),
+            key: &self.grant.key,
+            slot: Some(self.grant.slot),
+            owner: Some(&self.grant.owner),
+            token: Some(self.grant.token),
+            acquired_at: self.acquired_at.clone(),
+            waited_ms: to_millis(self.waited),
+            held_ms: Some(to_millis(self.held)),
+            renewals: self.renewals,
+            reason: result.reason.clone(),
+            interrupted: result.was_interrupted(),
+            holder: None,
+            due: self.due_times.clone(),
+        };
+        self.epilogue.write_report(&report, self.console);
+    }
+
+    /// Runs `--on-lost` or `--on-failure`, unless a signal ended the run before its job began.
+    fn run_failure_hook(&self, outcome: &Outcome, result: &RunResult, events: &mut Events) {
+        let hook = match outcome {
+            Outcome::Interrupted(_) => return,
+            Outcome::Lost(..) => Hook::Lost,
+            _ => Hook::Failure,
+        };
+
+        let key = &self.grant.key;
+        let reason = match outcome {
+            Outcome::Ended(ended) if result.reason.is_none() => {
+                Some(format!("the job under \"{key}\" failed: {ended}"))
+            }
+            _ => result.reason.clone(),
+        };
+        self.run_hook(hook, result, reason.as_deref(), events);
+    }
+
+    fn run_hook(&self, hook: Hook, result: &RunResult, reason: Option<&str>, events: &mut Events) {
+        let mut variables = grant_variables(self.grant);
+        variables.push(("DBLOCK_RAN_MS", to_millis(self.held).to_string()));
+        variables.extend(self.due_times.variables());
+
+        let call = HookCall {
+            outcome: result.ending.as_str(),
+            reason,
+            variables,
+        };
+        self.epilogue
+            .run_hook(hook, call, self.console, Some(events));
+    }
+}
+
+fn job_end(events: &[Event]) -> Option<Ended> {
+    events.iter().find_map(|event| match event {
+        Event::JobEnded(ended) => Some(*ended),
+        _ => None,
+    })
+}
+
+fn has_stop_signal(incoming: &[Incoming]) -> bool {
+    incoming
+        .iter()
+        .filter_map(Incoming::signal)
+        .any(Sig::asks_to_stop)
 }
 
 /// Returns whether a job was killed by SIGTERM, or exited with 143, which is how a shell reports SIGTERM.
@@ -461,10 +558,15 @@ pub(super) fn job_variables(
     record: &LeaseFacts,
     place: &LeaseFileLocation,
 ) -> Vec<(String, String)> {
-    let all = grant_variables(&record.grant).into_iter().chain([
+    let mut variables = grant_variables(&record.grant);
+    variables.extend([
         ("DBLOCK_KEY", record.grant.key.to_string()),
         ("DBLOCK_TTL_MS", to_millis(record.ttl).to_string()),
         ("DBLOCK_LEASE", place.path().display().to_string()),
     ]);
-    all.map(|(name, value)| (name.to_owned(), value)).collect()
+
+    variables
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect()
 }

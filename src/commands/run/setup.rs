@@ -44,16 +44,25 @@ impl Setup {
         // A nested run does not wait for a turn, because the enclosing job would hold its lease
         // meanwhile.
         let takes_turns = spec.is_scheduled() && outers.is_empty();
-        let mut turns =
-            takes_turns.then(|| Turns::at(&*settings.endpoint, settings.password_command.clone()));
-        let connects = if turns.as_mut().is_none_or(Turns::try_take) {
+        let mut turns = if takes_turns {
+            Some(Turns::at(
+                &*settings.endpoint,
+                settings.password_command.clone(),
+            ))
+        } else {
+            None
+        };
+        let may_connect = turns.as_mut().is_none_or(Turns::try_take);
+        let connects = if may_connect {
             Connect::AtOnce
         } else {
             Connect::WithFirstCall
         };
+
         // Early, so that the store connects while the guard starts and the rest is set up.
         let call_limit = spec.plan.lease.line.call_limit();
         let events = spec.claim.open_store(settings, call_limit, connects)?;
+
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
         let scheduled_start = spec.scheduled_start(&claimant, settings);
         console.mailed = scheduled_start
@@ -61,6 +70,7 @@ impl Setup {
             .is_some_and(|start| !start.trigger.is_manual());
         let full_history =
             FullHistoryWarning::of(&spec.claim.key, &*settings.endpoint, &claimant.host);
+
         let mut setup = Self {
             console,
             claimant,
@@ -74,13 +84,16 @@ impl Setup {
             capture: helpers.capture,
             terminal: Terminal::open(),
         };
+
         // With a terminal, `Runner::align_job` decides this later, from the foreground group at job
         // start.
         if setup.terminal.is_none() && terminal::is_orphaned() {
             setup.guard.orphan_job();
         }
-        let ready = setup.guard.confirm_within(spec.claim.ttl.get());
-        ready.context("cannot start the guard process")?;
+        setup
+            .guard
+            .confirm_within(spec.claim.ttl.get())
+            .context("cannot start the guard process")?;
         Ok(setup)
     }
 }
@@ -95,11 +108,15 @@ pub(super) struct Helpers {
 /// process for the job's output if an option needs it.
 pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
     host::check_for_a_job()?;
-    let (capture, pipes) = (spec.keep_output || spec.output_on_failure)
-        .then(|| Capture::fork(spec.output_on_failure))
-        .transpose()
-        .context("cannot start the process for the job's output")?
-        .unzip();
+
+    let (capture, pipes) = if spec.keep_output || spec.output_on_failure {
+        let (capture, pipes) = Capture::fork(spec.output_on_failure)
+            .context("cannot start the process for the job's output")?;
+        (Some(capture), Some(pipes))
+    } else {
+        (None, None)
+    };
+
     let guard = Guard::fork(|inherited| {
         // Build the job before installing the pipes, or they would be mistaken for the user's own pipeline.
         let job = spec.job(inherited);
@@ -107,7 +124,8 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<Helpers, Error> {
             pipes.install();
         }
         job
-    });
-    let guard = guard.context("cannot start the guard process")?;
+    })
+    .context("cannot start the guard process")?;
+
     Ok(Helpers { guard, capture })
 }
