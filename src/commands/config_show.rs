@@ -18,12 +18,17 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
     let ConfigCommand::Show(args) = &args.command;
     let file = session.sources.file()?;
     let settings = session.sources.settings()?;
-    let doubts = settings
-        .iter()
-        .flat_map(|it| it.warnings.iter().chain(&it.advice));
-    for advice in doubts.cloned().chain(config::file_lints(file)) {
-        session.console.advise(&advice);
+    let lints = config::file_lints(file);
+
+    if let Some(settings) = &settings {
+        for advice in settings.warnings.iter().chain(&settings.advice) {
+            session.console.advise(advice);
+        }
     }
+    for lint in lints {
+        session.console.advise(&lint);
+    }
+
     let rows = config::in_force(file, settings.as_ref(), args.key.as_ref())?;
     let text = if args.json {
         output::json(&rows)?
@@ -31,6 +36,7 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
         views::config_table(&rows, screen())
     };
     output::print(&text)?;
+
     // Whether runs trim the history is recorded in the store, and this command does not connect.
     if settings.as_ref().is_some_and(limits_the_history) && io::stderr().is_terminal() {
         session.console.notice(

@@ -9,10 +9,11 @@ use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
 use crate::exit::Exit;
-use crate::lock::{Ends, Query};
+use crate::lock::{Ends, Key, Query};
 use crate::output;
 use crate::store::StoreError;
 use crate::system::clock;
+use crate::system::moment::StoreTime;
 use crate::views::metrics::{NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
@@ -26,20 +27,26 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
         }
         Err(error) => return Err(error),
     };
-    let (written, mail) = match &args.output {
-        None => (output::print(&text).map_err(Error::from), None),
-        Some(path) => (
-            replace(path, &text).map_err(Error::from),
-            DailyMail::of_line("dblock-metrics", &path.display(), &session),
-        ),
+
+    let written = match &args.output {
+        Some(path) => replace(path, &text).map_err(Error::from),
+        None => output::print(&text).map_err(Error::from),
     };
+    let mail = match &args.output {
+        Some(path) => DailyMail::of_line("dblock-metrics", &path.display(), &session),
+        None => None,
+    };
+
     let Some(error) = outage else {
-        mail.inspect(DailyMail::reset);
+        if let Some(mail) = &mail {
+            mail.reset();
+        }
         return written.map(|()| Exit::SUCCESS);
     };
+
     // Limit cron's mail only if the outage was written to the metrics file.
-    let mail = mail.filter(|_| written.is_ok());
-    daily_mail::warn(mail.as_ref(), session.console, &error);
+    let mail_limit = if written.is_ok() { mail } else { None };
+    daily_mail::warn(mail_limit.as_ref(), session.console, &error);
     Ok(Exit::of(&error))
 }
 
@@ -57,21 +64,24 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
         // Fail rather than omit series: Prometheus would resolve the alerts of missing series.
         return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
     }
+
     let keys = args.keys.get();
     read_runs(session, &keys, &mut overview)?;
     overview.judge();
+
     let mut named = Vec::new();
     for key in &keys {
-        let mut last = |ends| {
-            let entries = session.optional(|store| store.history(&Query::last(key, ends)));
-            entries.map(|entries| entries.last()?.end_time())
-        };
         named.push(NamedKey {
             facts: overview.facts(key),
-            last_end: last(Ends::All)?,
-            last_success: last(Ends::Succeeded)?,
+            last_end: last_end(session, key, Ends::All)?,
+            last_success: last_end(session, key, Ends::Succeeded)?,
             skipped: session.skipped_in_a_row(key)?,
         });
     }
     Ok(render(&overview, &named))
+}
+
+fn last_end(session: &mut Session, key: &Key, ends: Ends) -> Result<Option<StoreTime>, Error> {
+    let entries = session.optional(|store| store.history(&Query::last(key, ends)))?;
+    Ok(entries.last().and_then(|entry| entry.end_time()))
 }

@@ -60,17 +60,20 @@ fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
             Err(error) => text = format!("{error:#}\n"),
         }
         text += &last;
+
         if let Some(screen) = screen() {
             if let Some(warning) = &session.replica_warning {
                 text = format!("{warning}\n{text}");
             }
             text = redrawn(&text, screen);
         }
+
         match output::deliver(&text) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(Exit::SUCCESS),
             Err(error) => return Err(error.into()),
         }
+
         let is_interrupted = interrupt.wait(EVERY);
         if is_interrupted {
             return Ok(Exit::SUCCESS);
@@ -84,12 +87,14 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let mut poller = Poller::start(session, filter.clone()).context("cannot start a thread")?;
     let mut view = WatchView::new(filter.card_key().cloned());
     let mut terminal: Option<FullScreen> = None;
+
     while let Some(screen) = screen() {
         if !is_in_foreground() {
             terminal = None;
         } else if terminal.is_none() {
             terminal = Some(FullScreen::enter().context("cannot use the terminal")?);
         }
+
         if let Some(terminal) = &mut terminal {
             for press in terminal.keyboard.presses()? {
                 let goes_on = view.press(press);
@@ -97,11 +102,13 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
                     return Ok(Exit::SUCCESS);
                 }
             }
+
             poller.refresh(&mut view, screen)?;
             let frame = view.frame(screen, clock::now());
             output::deliver(changes(&terminal.drawn, &frame))?;
             terminal.drawn = frame;
         }
+
         wait(&relay, terminal.as_ref())?;
         for sig in relay.pending() {
             match (sig, &mut terminal) {
@@ -124,7 +131,10 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
 /// Waits for a signal, a key press, or the next redraw.
 fn wait(relay: &Relay, terminal: Option<&FullScreen>) -> nix::Result<()> {
     let mut fds = vec![PollFd::new(relay.as_fd(), PollFlags::POLLIN)];
-    fds.extend(terminal.map(|terminal| PollFd::new(terminal.keyboard.as_fd(), PollFlags::POLLIN)));
+    if let Some(terminal) = terminal {
+        fds.push(PollFd::new(terminal.keyboard.as_fd(), PollFlags::POLLIN));
+    }
+
     match poll(&mut fds, REDRAW_DELAY) {
         Ok(_) | Err(Errno::EINTR) => Ok(()),
         Err(error) => Err(error),
@@ -190,6 +200,7 @@ impl Poller {
                 outbox.send(snapshot).ok();
             }
         })?;
+
         Ok(Self {
             requests,
             answers,
@@ -211,9 +222,14 @@ impl Poller {
             Err(TryRecvError::Empty) => {}
             Err(TryRecvError::Disconnected) => bail!("the thread that reads the store has died"),
         }
+
+        let Some(again_at) = self.again_at else {
+            // The last request has not been answered yet.
+            return Ok(());
+        };
         let subject = (view.opened().cloned(), screen);
         let is_new = self.asked.as_ref() != Some(&subject);
-        if self.again_at.is_some_and(|at| is_new || clock::now() >= at) {
+        if is_new || clock::now() >= again_at {
             self.requests.send(subject.clone())?;
             self.asked = Some(subject);
             self.again_at = None;
@@ -232,10 +248,12 @@ fn read(
         let overview = listing::read_overview(session, filter)?;
         return Ok(WatchContent::List(status::lines(&overview, Some(screen))));
     };
+
     let overview =
         listing::read_overview_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
     // The view wraps the card itself.
     let mut text = status::card(&key, &overview, None, None);
+
     let mut query = Query::last(&key, Ends::All);
     query.limit = RUNS;
     let mut runs = session.optional(|store| store.history(&query))?;

@@ -23,8 +23,12 @@ impl OutageMark {
         store: Option<&dyn Endpoint>,
         sources: &Sources,
     ) -> Self {
-        let store = store.map(Endpoint::identity);
-        let subjects = Vec::from_iter(store.into_iter().chain([sources.choice_of_store()]));
+        let mut subjects = Vec::new();
+        if let Some(store) = store {
+            subjects.push(store.identity());
+        }
+        subjects.push(sources.choice_of_store());
+
         Self(StateFile::about(
             recipient.key.as_str(),
             &recipient.host,
@@ -99,9 +103,11 @@ impl MemoryFile {
             server: settings.endpoint.identity(),
             database: settings.database().to_owned(),
         };
-        let named = |subject| StateFile::about(&prefix, &place.host, &[subject]);
-        let of_server = named(place.server.clone());
-        let of_database = named(format!("{} {}", place.server, place.database));
+
+        let file_about = |subject| StateFile::about(&prefix, &place.host, &[subject]);
+        let of_server = file_about(place.server.clone());
+        let of_database = file_about(format!("{} {}", place.server, place.database));
+
         let owner = of_server.read(parse).and_then(|stored| stored.place);
         let is_taken = owner.is_some_and(|owner| owner != place);
         let file = if is_taken { of_database } else { of_server };
@@ -121,11 +127,17 @@ impl MemoryFile {
 
     /// Returns what this host remembers for the same recipient at other addresses.
     pub(super) fn others(&self) -> Vec<(Place, HostMemory)> {
-        let texts = StateFile::read_all(&self.prefix);
-        let stored = texts.iter().filter_map(|text| parse(text));
-        let placed = stored.filter_map(|stored| Some((stored.place?, stored.memory)));
-        let is_other = |place: &Place| place.host == self.place.host && *place != self.place;
-        placed.filter(|(place, _)| is_other(place)).collect()
+        let mut others = Vec::new();
+        for text in StateFile::read_all(&self.prefix) {
+            if let Some(stored) = parse(&text)
+                && let Some(place) = stored.place
+                && place.host == self.place.host
+                && place != self.place
+            {
+                others.push((place, stored.memory));
+            }
+        }
+        others
     }
 
     /// Returns whether the file could be written.

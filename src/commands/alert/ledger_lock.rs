@@ -50,6 +50,7 @@ impl LedgerLock {
             kind: Kind::Acquire,
             claimant: config::claimant(&[], Some("dblock alert".to_owned())),
         };
+
         loop {
             let asked = clock::now();
             let answer = retry::retry_until(settings.connect_timeout, |_| store.acquire(&request));
@@ -71,6 +72,7 @@ impl LedgerLock {
                 }
                 Acquired::Busy(holders) | Acquired::Queued(holders) => holders,
             };
+
             if clock::now() >= give_up {
                 return Ok(Err(holders));
             }

@@ -45,12 +45,14 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         }
         return Err(error.into());
     }
+
     let sources = session.sources.clone();
     let hidden = config::credential_variables(Some(session.settings()?));
     let recipient = Recipient::new(args, hidden, &session)?;
     let settings = session.settings()?;
     let outage_mark = OutageMark::of(&recipient, Some(&*settings.endpoint), &sources);
     let memory_file = MemoryFile::of(&recipient, settings);
+
     let mut round = Round::new(
         recipient.key.clone(),
         memory_file.read(),
@@ -69,6 +71,7 @@ fn report_broken_settings(
 ) -> Result<(), Error> {
     let recipient = Recipient::new(args, config::credential_variables(None), &session)?;
     let outage_mark = OutageMark::of(&recipient, None, &session.sources);
+
     let mut round = Round::new(
         recipient.key.clone(),
         HostMemory::default(),
@@ -79,6 +82,7 @@ fn report_broken_settings(
         Reading::BrokenSettings { error, is_terminal },
         clock::host_time(),
     );
+
     let mut host = Host::new(session, recipient, outage_mark, None);
     let result = round.carry_out(&plan, &mut host);
     host.finish(result).map(drop)
@@ -122,6 +126,7 @@ impl Host {
             self.recipient.report_failure(why, self.session.console);
             return Ok(None);
         }
+
         self.recipient.note_success();
         result.map(Some)
     }
@@ -135,10 +140,9 @@ impl Host {
                 Ok(None) => continue,
                 Err(error) => error.downcast::<StoreError>()?,
             };
-            match round.plan(
-                Reading::StoreError(&error, clock::now()),
-                clock::host_time(),
-            ) {
+
+            let reading = Reading::StoreError(&error, clock::now());
+            match round.plan(reading, clock::host_time()) {
                 Plan::Retry => clock::pause(RETRY),
                 Plan::Silence => {
                     self.session
@@ -146,7 +150,10 @@ impl Host {
                         .info(&format_args!("the store is still down: {error}"));
                     return Ok(Exit::SUCCESS);
                 }
-                plan => return round.carry_out(&plan, self).map(|()| Exit::SUCCESS),
+                plan => {
+                    round.carry_out(&plan, self)?;
+                    return Ok(Exit::SUCCESS);
+                }
             }
         }
     }
@@ -157,14 +164,17 @@ impl Host {
         round: &mut Round,
         filter: &mut RowFilter,
     ) -> Result<Option<Exit>, Error> {
-        let key = self.recipient.key.clone();
+        let ledger_key = self.recipient.key.clone();
         let mut plan = self.read_and_plan(round, filter)?;
+
         // Also take the lock if a dead host has left its lease behind. Otherwise `status` would
         // keep showing that lease.
         if let Plan::Changes(changes) = &mut plan
-            && (round.needs_lock(changes) || !self.session.rows(&key)?.is_empty())
+            && (round.needs_lock(changes) || !self.session.rows(&ledger_key)?.is_empty())
         {
-            let lock = LedgerLock::take(&key, self.session.settings()?, self.started + TIMEOUT)?;
+            let deadline = self.started + TIMEOUT;
+            let lock = LedgerLock::take(&ledger_key, self.session.settings()?, deadline)?;
+
             let current = self.read_ledger()?;
             let mut schedules = Vec::new();
             for key in changes.keys_to_read_again() {
@@ -172,15 +182,21 @@ impl Host {
             }
             let is_overtaken = round.is_overtaken(changes, &current, &schedules);
             self.was_overtaken |= is_overtaken;
+
             match lock {
                 Err(holders) => {
                     let has_notifications = changes.to_send().next().is_some();
                     return Ok(Some(self.give_up(has_notifications, &holders)));
                 }
-                Ok(lock) if !is_overtaken && changes.confirm(current) => self.lock = Some(lock),
-                Ok(_) => return Ok(None),
+                Ok(lock) => {
+                    if is_overtaken || !changes.confirm(current) {
+                        return Ok(None);
+                    }
+                    self.lock = Some(lock);
+                }
             }
         }
+
         round.carry_out(&plan, self)?;
         Ok(Some(Exit::SUCCESS))
     }
@@ -195,6 +211,7 @@ impl Host {
             // Read again, because what to read depends on the host's memory.
             return self.read_and_plan(round, filter);
         }
+
         self.read_fresh_ends_again(&mut overview, stored.now)?;
         if let Some(keys) = round.runs_to_read(&overview)? {
             read_runs(&mut self.session, &keys, &mut overview)?;
@@ -205,11 +222,13 @@ impl Host {
                     self.session.optional(|store| store.history(&query))?;
             }
         }
+
         let mut in_use = Vec::new();
         if overview.end_of_general_block().is_some() {
             in_use.extend(keys_in_use(&mut self.session)?);
             in_use.retain(|key| filter.shows_key(key));
         }
+
         let reading = Reading::Keys {
             overview: &overview,
             stored,
@@ -239,29 +258,28 @@ impl Host {
     /// Inherits the `HostMemory` saved for the store's former address. Returns whether one was
     /// found.
     fn follow_moved_store(&self, round: &mut Round, overview: &Overview) -> bool {
-        let others = || {
-            self.memory_file
-                .iter()
-                .flat_map(MemoryFile::others)
-                .collect()
+        let read_others = || match &self.memory_file {
+            Some(file) => file.others(),
+            None => Vec::new(),
         };
-        let Some((place, memory)) = round.memory.predecessor(overview, others) else {
+        let Some((place, memory)) = round.memory.predecessor(overview, read_others) else {
             return false;
         };
+
         round.inherit(memory, OutageMark::at(&self.recipient, place).since());
         true
     }
 
     fn read_ledger(&mut self) -> Result<StoredLedger, Error> {
-        let copy = |rows: &mut Rows, now: Now| (rows.clone(), now.store_time());
-        let answers = self
-            .session
-            .ask(|store| store::amend(store, &self.recipient.key, copy))?;
+        let answers = self.session.ask(|store| {
+            store::amend(store, &self.recipient.key, |rows, now| {
+                (rows.clone(), now.store_time())
+            })
+        })?;
+
         let (copies, times): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
-        Ok(StoredLedger::of(
-            &copies,
-            times.last().copied().unwrap_or_default(),
-        ))
+        let now = times.last().copied().unwrap_or_default();
+        Ok(StoredLedger::of(&copies, now))
     }
 
     /// Returns the exit status after the wait for the lock has timed out. Watchdogs rely on this status.
@@ -276,11 +294,19 @@ impl Host {
             console.warn(&format_args!("cannot send the alerts: {why}"));
             return Status::Busy.into();
         }
+
         console.warn(&format_args!(
             "no host has sent the pending alerts within {}s, so the next run will try again: {why}",
             TIMEOUT.as_secs()
         ));
         Status::Unavailable.into()
+    }
+}
+
+/// Renews the ledger's lock, if this host holds it and a renewal is due.
+fn keep_lock(lock: &mut Option<LedgerLock>) {
+    if let Some(lock) = lock {
+        lock.keep();
     }
 }
 
@@ -290,17 +316,17 @@ impl Effects for Host {
     }
 
     fn deliver(&mut self, report: &Report<'_>) -> Result<(), Error> {
-        let mut keep_lock = || self.lock.iter_mut().for_each(LedgerLock::keep);
-        keep_lock();
+        keep_lock(&mut self.lock);
         let Some(message) = Message::of(&self.recipient.host, report, clock::host_time()) else {
             self.session.console.info(&"nothing has changed");
             return Ok(());
         };
-        self.recipient.deliver(&message, keep_lock)
+        self.recipient
+            .deliver(&message, || keep_lock(&mut self.lock))
     }
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<(), Error> {
-        self.lock.iter_mut().for_each(LedgerLock::keep);
+        keep_lock(&mut self.lock);
         self.session.ask(|store| store.amend(key, rule))
     }
 

@@ -53,6 +53,7 @@ impl Recipient {
         session: &Session,
     ) -> Result<Self, Error> {
         let who = config::claimant(&[], None);
+
         // This is a stored format: with a different checksum, the recipient would look new and get
         // its alerts again.
         let (kind, name): (&str, OsString) = match (&args.name, &args.command) {
@@ -64,18 +65,17 @@ impl Recipient {
         };
         let pattern = args.r#match.as_deref().unwrap_or("*");
         let identity = [kind.as_bytes(), name.as_bytes(), pattern.as_bytes()].join(&0);
+        let checksum = crc32fast::hash(&identity);
+
         let mail = args.command.as_ref().and_then(|command| {
             let subject = format!("{} {pattern} {}", name.display(), command.display());
             DailyMail::of_line("dblock-undelivered", &subject, session)
         });
+
         Ok(Self {
             mail,
             has_delivered: false,
-            key: Key::new(format!(
-                "{}{:08x}",
-                Ledger::KEY_PREFIX,
-                crc32fast::hash(&identity)
-            ))?,
+            key: Key::new(format!("{}{checksum:08x}", Ledger::KEY_PREFIX))?,
             host: who.host,
             command: args.command.clone(),
             hidden,
@@ -110,6 +110,7 @@ impl Recipient {
         let Some(command) = &self.command else {
             return Ok(output::deliver(message.text_for(screen()))?);
         };
+
         self.run(command, message, meanwhile).map_err(|why| {
             let subject = message.subject.trim_start_matches("dblock: ").to_owned();
             Undelivered { why, subject }
@@ -126,8 +127,10 @@ impl Recipient {
     /// Resets the daily mail limit after a successful round. A round with no delivery does not count,
     /// because it does not show that `--command` works.
     pub(super) fn note_success(&self) {
-        if self.has_delivered {
-            self.mail.iter().for_each(DailyMail::reset);
+        if self.has_delivered
+            && let Some(mail) = &self.mail
+        {
+            mail.reset();
         }
     }
 
@@ -144,6 +147,7 @@ impl Recipient {
             delivered.push(output::json(message).map_err(io::Error::from)?);
             Ok(())
         });
+
         // Use files, because environment variables have a size limit and a pipe needs a reader.
         let text = in_memory(&message.text, MFdFlags::MFD_CLOEXEC)?;
         let json = output::json(message).map_err(io::Error::from)?;
@@ -152,23 +156,30 @@ impl Recipient {
             ("DBLOCK_SUBJECT", message.subject.clone()),
             ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
         ];
+
         // If cron has already mailed a failure today, hold back the command's output, and print it
         // only if the command succeeds.
-        let is_sent = |mail: &DailyMail| mail.is_sent(clock::host_time(), Duration::ZERO);
-        let holds_back = self.mail.as_ref().is_some_and(is_sent);
-        let held = holds_back
-            .then(|| in_memory("", MFdFlags::MFD_CLOEXEC))
-            .transpose()?;
+        let was_mailed = self
+            .mail
+            .as_ref()
+            .is_some_and(|mail| mail.is_sent(clock::host_time(), Duration::ZERO));
+        let held_output = if was_mailed {
+            Some(in_memory("", MFdFlags::MFD_CLOEXEC)?)
+        } else {
+            None
+        };
+
         let hook = RunningHook::start_with(
             text.into(),
-            held.as_ref(),
+            held_output.as_ref(),
             LIMIT,
             command,
             self.hidden,
             &variables,
         )?;
         hook.wait(meanwhile)?;
-        if let Some(mut file) = held {
+
+        if let Some(mut file) = held_output {
             let mut printed = Vec::new();
             file.rewind()
                 .and_then(|()| file.read_to_end(&mut printed))

@@ -45,6 +45,7 @@ pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
     if hosts.iter().all(|(_, cluster)| cluster == first) {
         return None;
     }
+
     let names: Vec<_> = hosts.iter().map(|(host, _)| host.as_str()).collect();
     Some(Finding::failure(
         "writers",
@@ -62,6 +63,7 @@ pub(super) fn origins(findings: &[Finding]) -> Option<Finding> {
     let mut origins = findings.iter().filter(|finding| finding.check == ORIGIN);
     let first = origins.next()?;
     let stranger = origins.find(|other| other.seen != first.seen)?;
+
     Some(Finding::failure(
         "origins",
         format!(
@@ -84,8 +86,9 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
         ahead.abs(),
         if ahead < 0 { "behind" } else { "ahead of" },
     );
-    let tenth = i64::try_from(ttl.get().as_millis() / 10).unwrap_or(i64::MAX);
-    if ahead.abs() - uncertainty > OFFSET.min(tenth) {
+
+    let tenth_of_ttl = i64::try_from(ttl.get().as_millis() / 10).unwrap_or(i64::MAX);
+    if ahead.abs() - uncertainty > OFFSET.min(tenth_of_ttl) {
         Finding::warning(
             "clock",
             observed,
@@ -100,23 +103,25 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
 
 /// Compares the clocks of hosts that may take over from each other.
 pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
-    let ahead = || offsets.iter().map(|offset| offset.ahead);
-    let apart = ahead().max()? - ahead().min()?;
-    let doubt = offsets.iter().map(|offset| offset.uncertainty).max()? * 2;
-    (apart - doubt > OFFSET).then(|| {
-        Finding::warning(
-            "clocks",
-            format!("the clocks of the hosts differ by {apart} ms (± {doubt} ms)"),
-            "after a failover to a host whose clock is ahead, leases expire that much sooner than \
-             their holders expect",
-            "synchronize all hosts with the same time servers, and slew the clocks instead of stepping them",
-        )
-    })
+    let most_ahead = offsets.iter().map(|offset| offset.ahead).max()?;
+    let least_ahead = offsets.iter().map(|offset| offset.ahead).min()?;
+    let apart = most_ahead - least_ahead;
+    let uncertainty = offsets.iter().map(|offset| offset.uncertainty).max()? * 2;
+    if apart - uncertainty <= OFFSET {
+        return None;
+    }
+
+    Some(Finding::warning(
+        "clocks",
+        format!("the clocks of the hosts differ by {apart} ms (± {uncertainty} ms)"),
+        "after a failover to a host whose clock is ahead, leases expire that much sooner than \
+         their holders expect",
+        "synchronize all hosts with the same time servers, and slew the clocks instead of stepping them",
+    ))
 }
 
 /// Checks that the server is fast enough for this TTL.
 pub(super) fn latency(trial: Trial, ttl: Ttl, timeline: &Timeline) -> Finding {
-    let millis = |length: Duration| format!("{:.1} ms", length.as_secs_f64() * 1000.0);
     let limit = timeline.call_limit();
     let slowest = trial.acquire.max(trial.renew).max(trial.release);
     let observed = format!(
@@ -127,6 +132,7 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, timeline: &Timeline) -> Finding {
         humantime::format_duration(ttl.get()),
         humantime::format_duration(limit),
     );
+
     let remedy = "use a longer --ttl: at least ten times the duration of a call";
     if slowest >= limit {
         let why = "a renewal that takes longer fails, and the job is stopped";
@@ -137,6 +143,10 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, timeline: &Timeline) -> Finding {
     } else {
         Finding::fine("latency", observed)
     }
+}
+
+fn millis(length: Duration) -> String {
+    format!("{:.1} ms", length.as_secs_f64() * 1000.0)
 }
 
 /// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
@@ -183,20 +193,26 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     let why = "the locks work, but a job is not completing";
     let mut findings = Vec::new();
     for (key, diagnosis) in troubles.iter().take(JOBS_LISTED) {
-        let mut steps = vec![diagnosis.step.to_string()];
-        steps.extend(diagnosis.effect.clone());
-        for next in &diagnosis.follow_ups {
-            steps.push(format!("{}: {}", next.label, next.step));
-            steps.extend(next.effect.clone());
-        }
         let observed = format!("{key}: {diagnosis}");
-        findings.push(Finding::warning(JOBS, observed, why, steps.join("\n")));
+        findings.push(Finding::warning(JOBS, observed, why, remedy(diagnosis)));
     }
+
     if troubles.len() > JOBS_LISTED {
         let observed = format!("{} more in trouble", troubles.len() - JOBS_LISTED);
         findings.push(Finding::warning(JOBS, observed, why, "dblock status"));
     }
     findings
+}
+
+/// Returns the steps that a diagnosis suggests, each with its effect on the next line.
+fn remedy(diagnosis: &Diagnosis) -> String {
+    let mut lines = vec![diagnosis.step.to_string()];
+    lines.extend(diagnosis.effect.clone());
+    for next in &diagnosis.follow_ups {
+        lines.push(format!("{}: {}", next.label, next.step));
+        lines.extend(next.effect.clone());
+    }
+    lines.join("\n")
 }
 
 /// Warns about data that could not be read. Otherwise the report would imply that all jobs are healthy.
@@ -211,12 +227,15 @@ pub(super) fn unread_jobs(gap: &str) -> Finding {
 
 /// Reports suspected mismatches as notes rather than warnings, because the setup may well be correct.
 pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
-    let note = |schedule: &ScheduleState| {
-        let (problem, step) = mismatch::suspicion(schedule.advice().suspicion()?);
-        let text = format!("{}: {problem}; {step}", schedule.job.key());
-        Some(Finding::fine(JOBS, plain(&text)))
-    };
-    schedules.iter().filter_map(note).collect()
+    let mut findings = Vec::new();
+    for schedule in schedules {
+        if let Some(suspicion) = schedule.advice().suspicion() {
+            let (problem, step) = mismatch::suspicion(suspicion);
+            let text = format!("{}: {problem}; {step}", schedule.job.key());
+            findings.push(Finding::fine(JOBS, plain(&text)));
+        }
+    }
+    findings
 }
 
 /// Returns a warning for each preferred host that does not run its jobs.
@@ -230,8 +249,10 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
                 .push(schedule.job.key());
         }
     }
-    let warning = |(host, keys): (&str, Vec<&Key>)| {
-        Finding::warning(
+
+    let mut findings = Vec::new();
+    for (host, keys) in keys_by_host {
+        findings.push(Finding::warning(
             "prefer",
             plain(&format!(
                 "{host} is preferred, but has not been running {}",
@@ -240,9 +261,9 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
             "a job may not find the files that another has left on its host",
             "if that host is up, check for a typo: compare the name with what hostname(1) prints there; \
              a job that each host runs for itself needs --prefer ''",
-        )
-    };
-    keys_by_host.into_iter().map(warning).collect()
+        ));
+    }
+    findings
 }
 
 /// Completes the advice for missing tables: the account of a job is rarely allowed to

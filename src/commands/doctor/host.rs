@@ -60,8 +60,7 @@ impl HostFindings {
     }
 
     pub(super) fn is_writable(&self) -> bool {
-        let mut findings = self.findings.iter();
-        !findings.any(|finding| {
+        !self.findings.iter().any(|finding| {
             [WRITABLE, CLUSTER].contains(&finding.check) && finding.severity == Severity::Failure
         })
     }
@@ -113,6 +112,7 @@ pub(super) fn visit(
         name: name.to_owned(),
         ..HostFindings::default()
     };
+
     let mut is_usable = true;
     match examine(&mut *store, ttl, &mut host) {
         Ok(()) => {}
@@ -124,7 +124,7 @@ pub(super) fn visit(
                 advice(
                     endpoint,
                     "check the account with 'dblock config show'; if it lacks its privileges, an \
-                 administrator has to run the statements of 'dblock init --print-sql'",
+                     administrator has to run the statements of 'dblock init --print-sql'",
                     "check the URL and the account with 'dblock config show'",
                 ),
             ));
@@ -142,11 +142,13 @@ pub(super) fn visit(
         }
         Err(error) => return Err(error.into()),
     }
+
     host.can_lock = is_usable && host.is_writable();
     if host.can_lock {
         let cluster = store.cluster_id().unwrap_or_default();
         host.writer = cluster.map(|cluster| (name.to_owned(), cluster));
     }
+
     for finding in &mut host.findings {
         name.clone_into(&mut finding.host);
     }
@@ -155,7 +157,11 @@ pub(super) fn visit(
 
 /// Returns the `sql` advice for a store with tables and privileges, and `other` for any other store.
 fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'static str {
-    endpoint.offers().schema.map_or(other, |_| sql)
+    if endpoint.offers().schema.is_some() {
+        sql
+    } else {
+        other
+    }
 }
 
 fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(), StoreError> {
@@ -172,13 +178,17 @@ fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(
         };
         offsets.push(Offset::between(before, time, clock::host_time()));
     }
+
     if let Some(connected) = store.take_connected() {
         let finding = checks::encryption(&connected.to, connected.encrypted);
         host.findings.push(finding);
     }
+
     host.offset = offsets.into_iter().min_by_key(|offset| offset.uncertainty);
-    let clock = host.offset.map(|offset| checks::clock(offset, ttl));
-    host.findings.extend(clock);
+    if let Some(offset) = host.offset {
+        host.findings.push(checks::clock(offset, ttl));
+    }
+
     host.findings.extend(store.examine()?);
     Ok(())
 }
@@ -192,14 +202,16 @@ fn watched_trial(
 ) -> Result<Vec<Finding>, Error> {
     let result = in_background(endpoint.open(limits), trial).context("cannot start a thread")?;
     let mut watcher = endpoint.open(limits);
+
     let mut is_slow = false;
     let mut blockers = Vec::new();
     let mut failure = String::new();
     // The store limits each call of the trial.
     let outcome = loop {
         match result.recv_timeout(SUSPICIOUS) {
+            Ok(outcome) => break outcome,
+            Err(RecvTimeoutError::Disconnected) => break Err(unavailable("the thread died")),
             Err(RecvTimeoutError::Timeout) => is_slow = true,
-            ended => break ended.unwrap_or_else(|_| Err(unavailable("the thread died"))),
         }
         if blockers.is_empty() {
             match watcher.blockers() {
@@ -208,9 +220,12 @@ fn watched_trial(
             }
         }
     };
-    let has_tables = endpoint.offers().schema.is_some();
-    let slow = is_slow.then(|| checks::slow_trial(&blockers, &failure, has_tables));
-    let mut findings = Vec::from_iter(slow);
+
+    let mut findings = Vec::new();
+    if is_slow {
+        let has_tables = endpoint.offers().schema.is_some();
+        findings.push(checks::slow_trial(&blockers, &failure, has_tables));
+    }
     match outcome {
         Ok(Some(trial)) => findings.push(checks::latency(trial, ttl, timeline)),
         Ok(None) => findings.push(Finding::warning(

@@ -27,21 +27,26 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     let timeline = Timeline::new(args.ttl, None)?;
     // Run the test job first, because it forks, and no thread may exist yet.
     let this_host = trial_job::finding();
+
     let settings = session.settings()?;
     let hosts = Hosts::visit_all(settings, args.ttl, &timeline)?;
     let has_several_hosts = hosts.are_several();
     let mut findings = hosts.into_findings(settings);
+
     let jobs = if has_failure(&findings) {
         Overview::default()
     } else {
         read_jobs(session)?
     };
     let mut others = vec![this_host];
-    others.extend(jobs.unread.as_deref().map(checks::unread_jobs));
+    if let Some(unread) = &jobs.unread {
+        others.push(checks::unread_jobs(unread));
+    }
     others.extend(checks::jobs(&jobs.troubles()));
     others.extend(checks::suspicions(&jobs.schedules));
     others.extend(checks::absent_favourites(&jobs.schedules));
     others.extend(crontab_findings(args));
+
     // The remaining findings are not about a host of the store. If there is only one host, they use
     // its name, so that the table needs no host column.
     let host = match findings.first() {
@@ -83,7 +88,10 @@ impl Hosts {
         let limits = trial::limits(settings);
         let store = &*settings.endpoint;
         let listed = store.hosts();
-        let mut hosts = Vec::from_iter(listed.iter().map(|(name, it)| (name.clone(), &**it)));
+        let mut hosts: Vec<_> = listed
+            .iter()
+            .map(|(name, endpoint)| (name.clone(), endpoint.as_ref()))
+            .collect();
         if hosts.is_empty() {
             hosts.push((store.identity(), store));
         }
@@ -104,11 +112,13 @@ impl Hosts {
                 Err(error) => unreached.push((name, error)),
             }
         }
+
         if !may_hide_a_replica(&reached) {
             for (host, endpoint) in reached.iter_mut().zip(endpoints) {
                 host.try_a_lease(endpoint, limits, ttl, timeline)?;
             }
         }
+
         if reached.is_empty()
             && let Some((_, error)) = unreached.pop()
         {
@@ -124,8 +134,10 @@ impl Hosts {
     /// Returns the findings of each host, followed by those from comparing the hosts.
     fn into_findings(mut self, settings: &Settings) -> Vec<Finding> {
         if self.are_several() {
-            let is_primary = |host: &HostFindings| host.is_examined() && host.is_writable();
-            let has_primary = self.reached.iter().any(is_primary);
+            let has_primary = self
+                .reached
+                .iter()
+                .any(|host| host.is_examined() && host.is_writable());
             for host in &mut self.reached {
                 if has_primary {
                     host.allow_standby();
@@ -152,11 +164,13 @@ impl Hosts {
             );
             findings.push(Finding { host, ..warning });
         }
+
         if settings.history_keep.for_runs() == FOREVER {
             findings.retain(|finding| ![GROWTH, TRIMMING].contains(&finding.check));
         } else if settings.history_keep == HistoryKeep::Unset {
             findings.retain(|finding| finding.check != TRIMMING);
         }
+
         findings.extend(checks::clocks(&offsets));
         findings.extend(checks::writers(&writers));
         findings.extend(checks::origins(&findings));
@@ -174,11 +188,13 @@ fn may_hide_a_replica(hosts: &[HostFindings]) -> bool {
 
 fn read_jobs(session: Session) -> Result<Overview, Error> {
     let mut session = session.without_retries()?;
-    let jobs = read_overview(&mut session, &RowFilter::default());
-    Ok(jobs.unwrap_or_else(|error| Overview {
-        unread: Some(format!("the keys ({error:#})")),
-        ..Overview::default()
-    }))
+    match read_overview(&mut session, &RowFilter::default()) {
+        Ok(jobs) => Ok(jobs),
+        Err(error) => Ok(Overview {
+            unread: Some(format!("the keys ({error:#})")),
+            ..Overview::default()
+        }),
+    }
 }
 
 /// Reports the mistakes in the user's own crontab.

@@ -39,7 +39,8 @@ const OTHER_REMEDY: &str =
 fn run() -> Result<(), Error> {
     host::check_for_a_job()?;
     host::lease_file()?;
-    let guard = Guard::fork(|inherited| {
+
+    let mut guard = Guard::fork(|inherited| {
         fork::release_streams();
         // dblock itself is the only program that every host has.
         JobSpec {
@@ -50,14 +51,17 @@ fn run() -> Result<(), Error> {
             inherited,
             heir_of: None,
         }
-    });
-    let mut guard = guard.context("cannot start the guard process")?;
-    let ready = guard.confirm_within(LIMIT);
-    ready.context("cannot start the guard process")?;
+    })
+    .context("cannot start the guard process")?;
+    guard
+        .confirm_within(LIMIT)
+        .context("cannot start the guard process")?;
+
     let deadline = clock::now() + LIMIT;
     if let Err(fault) = guard.start(Vec::new(), deadline) {
         bail!(fault.text);
     }
+
     while let Some(socket) = guard.socket() {
         if !clock::await_readable(&[socket], deadline - clock::now())? {
             break;

@@ -37,38 +37,35 @@ pub(super) fn footer(
     query: &Query,
     count: u32,
 ) -> Result<Footer, Error> {
-    let mut footer = if args.failed {
+    let mut text = if args.failed {
         troubled_keys(session, query)?
     } else {
         busy_keys(session, query)?
     };
-    let has_keys = !footer.is_empty();
+    let has_keys = !text.is_empty();
+
     if count == 0 {
-        footer += &unknown_keys(session, query);
+        text += &unknown_keys(session, query);
     }
+
     let suggests_chart = !args.failed && count >= WORTH_DRAWING && screen().is_some();
     if suggests_chart && let [key] = &query.keys[..] {
         let command = on_key("history", key);
-        footer += &format!("'{command} --timeline' shows this as a chart\n");
+        text += &format!("'{command} --timeline' shows this as a chart\n");
     }
-    Ok(Footer {
-        text: footer,
-        has_keys,
-    })
+    Ok(Footer { text, has_keys })
 }
 
 /// Returns a "did you mean" line for each named key that is unknown but resembles a known key.
 fn unknown_keys(session: &mut Session, query: &Query) -> String {
-    let line = |key: &Key| {
-        let near = listing::near_key(session, key)?;
-        Some(output::plain(&format!("{key}: never seen; did you mean {near}?")) + "\n")
-    };
-    query
-        .keys
-        .iter()
-        .take(FOOTER_KEYS_MAX)
-        .filter_map(line)
-        .collect()
+    let mut text = String::new();
+    for key in query.keys.iter().take(FOOTER_KEYS_MAX) {
+        if let Some(near) = listing::near_key(session, key) {
+            text += &output::plain(&format!("{key}: never seen; did you mean {near}?"));
+            text.push('\n');
+        }
+    }
+    text
 }
 
 /// Returns whether a row is shown with the history. A row that a finished run has left behind
@@ -90,20 +87,27 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
         }
     })?;
     overview.rows.sort_by_key(|row| Reverse(row.held));
+
     let busy = overview.rows.iter().map(|row| &row.grant.key);
     let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
-    let mut unique = HashSet::new();
-    keys.retain(|key| unique.insert(*key));
+    let mut seen = HashSet::new();
+    keys.retain(|key| seen.insert(*key));
     let omitted = keys.len().saturating_sub(FOOTER_KEYS_MAX);
     let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
+
     // Skips and schedules are not kept by host.
     if query.host.is_none() {
         overview.schedules = session.schedules(None)?;
         listing::read_runs(session, &listed, &mut overview)?;
     }
     overview.now = clock::host_time();
-    let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &overview)?));
-    let mut text: String = listed.iter().filter_map(line).collect();
+
+    let mut text = String::new();
+    for key in &listed {
+        if let Some(state) = view::current_state(key, &overview) {
+            text += &format!("{key}: {state}\n");
+        }
+    }
     if omitted > 0 {
         text += &format!("and {omitted} more: see 'dblock status'\n");
     }
@@ -116,14 +120,19 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> 
     let mut filter = RowFilter::of_keys(query.keys.clone());
     filter.former_keys = FormerKeys::None;
     let mut overview = listing::read_overview(session, &filter)?;
+
     if query.host.is_some() {
-        let rows = overview
+        let keys_of_host: HashSet<&Key> = overview
             .rows
             .iter()
-            .filter(|row| is_of_host(&row.claimant, query));
-        let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
-        overview.diagnoses.retain(|key, _| own.contains(key));
+            .filter(|row| is_of_host(&row.claimant, query))
+            .map(|row| &row.grant.key)
+            .collect();
+        overview
+            .diagnoses
+            .retain(|key, _| keys_of_host.contains(key));
     }
+
     let cards = short_cards(&overview, screen());
     Ok(cards.trim_start().to_owned())
 }

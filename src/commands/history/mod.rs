@@ -52,7 +52,8 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
         ends: if args.failed { Ends::Failed } else { Ends::All },
         limit: args.limit.unwrap_or(default_limit(args)),
     };
-    let done = if args.follow {
+
+    let result = if args.follow {
         follow(session, args, &query, from)
     } else if is_drawn(args) {
         draw(session, args, &query, from)
@@ -63,13 +64,19 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
     } else {
         table(session, args, &query, from)
     };
-    // A reader that has gone away, as with `| head`, is not an error.
-    let is_broken_pipe = |error: &io::Error| error.kind() == ErrorKind::BrokenPipe;
-    match done {
+
+    match result {
         Ok(()) => Ok(Exit::SUCCESS),
-        Err(error) if error.downcast_ref().is_some_and(is_broken_pipe) => Ok(Exit::SUCCESS),
+        // A reader that has gone away, as with `| head`, is not an error.
+        Err(error) if is_broken_pipe(&error) => Ok(Exit::SUCCESS),
         Err(error) => Err(error),
     }
+}
+
+fn is_broken_pipe(error: &Error) -> bool {
+    error
+        .downcast_ref::<io::Error>()
+        .is_some_and(|error| error.kind() == ErrorKind::BrokenPipe)
 }
 
 fn is_drawn(args: &HistoryArgs) -> bool {
@@ -107,6 +114,7 @@ fn table(
     let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
         table.measure(page);
     })?;
+
     matches.each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
         let details = Details {
@@ -115,12 +123,14 @@ fn table(
         };
         Ok(output::deliver(table.page(entries, &details))?)
     })?;
+
     let footer = footer(&mut session, args, query, matches.count)?;
     // A run that lost its connection to the store cannot record its end, so only the footer shows
     // it.
     if matches.count == 0 && args.failed && footer.has_keys {
         return Ok(output::deliver(&footer.text)?);
     }
+
     output::deliver(table.end())?;
     if !footer.text.is_empty() {
         output::deliver(format!("\n{}", footer.text))?;
@@ -133,24 +143,32 @@ fn json(mut session: Session, query: &Query, from: HostTime) -> Result<(), Error
     let matches = Matches::search(&mut session, query, Scope::Leases, from, ROOM, |_| ())?;
     matches.each_page(&mut session, |session, entries| {
         let details = details(session, entries)?;
-        let rows = entries
-            .iter()
-            .map(|entry| array.element(&HistoryRow::new(entry, &details)));
-        Ok(output::deliver(&rows.collect::<Result<String, _>>()?)?)
+        let mut text = String::new();
+        for entry in entries {
+            text += &array.element(&HistoryRow::new(entry, &details))?;
+        }
+        Ok(output::deliver(&text)?)
     })?;
     Ok(output::deliver(array.end())?)
 }
 
 /// Returns the last lines of the failed jobs.
 fn outputs(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, String>, Error> {
-    let failed = entries.iter().filter(|entry| entry.failed());
-    let grants: Vec<Grant> = failed.map(|entry| entry.grant.clone()).collect();
+    let grants: Vec<Grant> = entries
+        .iter()
+        .filter(|entry| entry.failed())
+        .map(|entry| entry.grant.clone())
+        .collect();
     session.optional(|store| store.outputs(&grants))
 }
 
 fn contexts(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, RunContext>, Error> {
-    let grants = Vec::from_iter(entries.iter().map(|entry| entry.grant.clone()));
+    let grants: Vec<Grant> = grants_of(entries).collect();
     session.optional(|store| store.contexts(&grants))
+}
+
+fn grants_of(entries: &[Entry]) -> impl Iterator<Item = Grant> {
+    entries.iter().map(|entry| entry.grant.clone())
 }
 
 fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
@@ -181,9 +199,11 @@ fn read_skips(session: &mut Session, query: &Query, from: HostTime) -> Result<Ve
 
 /// Returns how far back `--since` reaches.
 fn reach(query: &Query, from: HostTime) -> Option<Duration> {
-    let has_start = from > HostTime::EPOCH;
-    let since_start = has_start.then(|| clock::host_time().since(from));
-    query.since.or(since_start)
+    if query.since.is_none() && from > HostTime::EPOCH {
+        Some(clock::host_time().since(from))
+    } else {
+        query.since
+    }
 }
 
 /// Prints the timeline, or writes the HTML page.
@@ -201,6 +221,7 @@ fn draw(
     } else {
         read_skips(&mut session, query, from)?
     };
+
     let mut overview =
         listing::read_overview(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
     let mut rows = overview.rows.clone();
@@ -208,9 +229,13 @@ fn draw(
     rows.truncate(CURRENT_ROWS_MAX);
     if query.host.is_some() {
         let ended = entries.iter().map(|entry| &entry.grant.key);
-        let own: HashSet<&Key> = ended.chain(rows.iter().map(|row| &row.grant.key)).collect();
-        overview.diagnoses.retain(|key, _| own.contains(key));
+        let current = rows.iter().map(|row| &row.grant.key);
+        let keys_of_host: HashSet<&Key> = ended.chain(current).collect();
+        overview
+            .diagnoses
+            .retain(|key, _| keys_of_host.contains(key));
     }
+
     let grouping = args.timeline.unwrap_or(LanesArg::Key);
     // If the limit has cut off older entries, the chart starts after them.
     let is_whole = (entries.len() as u64) < query.limit.into();
@@ -224,11 +249,13 @@ fn draw(
     if args.html.is_some() {
         timeline.trim_empty_beginning();
     }
+
     let outputs = session.optional(|store| store.outputs(&view::quoted(&timeline)))?;
     match &args.html {
         None => output::print(&view::chart(&timeline, &overview, &outputs, screen()))?,
         Some(path) => replace(path, &view::page(&timeline, &skips, &overview, &outputs))?,
     }
+
     if !is_whole && args.limit.is_none() {
         session.console.warn(&format_args!(
             "only the last {} leases are shown; --limit shows more",
@@ -247,49 +274,44 @@ fn follow(
 ) -> Result<(), Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut session = session.without_retries()?;
-    // Selects the entries that ended since `poll`, or up to `LATE` before it.
-    let since = |poll: Tick| Query {
-        since: Some(clock::now() - poll + LATE),
-        limit: MANY,
-        ..query.clone()
-    };
-    let mut polled = clock::now();
-    let id = |entry: &Entry| entry.grant.clone();
+
+    let mut last_poll = clock::now();
     // Recent entries that the first query excludes must not show up as new.
-    let recent = reader::read(session.store()?, &since(polled), scope(args))?;
-    let mut known: HashSet<Grant> = recent.iter().map(id).collect();
-    let print = |session: &mut Session, entries: &[Entry]| -> Result<(), Error> {
-        let quoted = if args.json { entries } else { &[] };
-        // A database that has just gone away must not end the watch.
-        let details = details(session, quoted).unwrap_or_default();
-        for entry in entries {
-            output::deliver(&if args.json {
-                output::json_line(&HistoryRow::new(entry, &details))?
-            } else {
-                view::history_line(entry)
-            })?;
-        }
-        Ok(())
-    };
+    let recent = reader::read(
+        session.store()?,
+        &ended_since(last_poll, query),
+        scope(args),
+    )?;
+    let mut known: HashSet<Grant> = grants_of(&recent).collect();
+
     let matches = Matches::search(&mut session, query, scope(args), from, ROOM, |page| {
         // Pages arrive newest first. Remember only the newest entries: a poll cannot return older
         // ones.
         if known.len() < recent.len() + ROOM as usize {
-            known.extend(page.iter().map(id));
+            known.extend(grants_of(page));
         }
     })?;
-    matches.each_page(&mut session, print)?;
+    matches.each_page(&mut session, |session, entries| {
+        print_lines(session, args, entries)
+    })?;
+
     let mut is_failing = false;
     while !interrupt.wait(FOLLOW_INTERVAL) {
-        let poll = clock::now();
-        match reader::read(session.store()?, &since(polled), scope(args)) {
+        let this_poll = clock::now();
+        let answer = reader::read(
+            session.store()?,
+            &ended_since(last_poll, query),
+            scope(args),
+        );
+        match answer {
             Ok(mut entries) => {
                 session.warn_of_replica();
-                polled = poll;
+                last_poll = this_poll;
                 is_failing = false;
-                let printed = std::mem::replace(&mut known, entries.iter().map(id).collect());
+
+                let printed = std::mem::replace(&mut known, grants_of(&entries).collect());
                 entries.retain(|entry| !printed.contains(&entry.grant));
-                print(&mut session, &entries)?;
+                print_lines(&mut session, args, &entries)?;
             }
             // Keep polling: the user wants to see the database come back.
             Err(_) if is_failing => {}
@@ -298,6 +320,31 @@ fn follow(
                 is_failing = true;
             }
         }
+    }
+    Ok(())
+}
+
+/// Selects the entries that ended since `poll`, or up to [`LATE`] before it.
+fn ended_since(poll: Tick, query: &Query) -> Query {
+    Query {
+        since: Some(clock::now() - poll + LATE),
+        limit: MANY,
+        ..query.clone()
+    }
+}
+
+fn print_lines(session: &mut Session, args: &HistoryArgs, entries: &[Entry]) -> Result<(), Error> {
+    let quoted = if args.json { entries } else { &[] };
+    // A database that has just gone away must not end the watch.
+    let details = details(session, quoted).unwrap_or_default();
+
+    for entry in entries {
+        let line = if args.json {
+            output::json_line(&HistoryRow::new(entry, &details))?
+        } else {
+            view::history_line(entry)
+        };
+        output::deliver(&line)?;
     }
     Ok(())
 }

@@ -59,8 +59,10 @@ impl Scope {
 
 /// Returns whether `--host` selects a holder, by the same names as in `status`.
 pub(super) fn is_of_host(who: &Claimant, query: &Query) -> bool {
-    let name = query.host.as_deref();
-    name.is_none_or(|name| is_name_of(name, &who.host))
+    query
+        .host
+        .as_deref()
+        .is_none_or(|name| is_name_of(name, &who.host))
 }
 
 /// Reads a query's entries without paging. Use only for small results.
@@ -72,6 +74,7 @@ pub(super) fn read(
     let mut stored = scope.stored_query(query);
     // This call compares names exactly, but a person may leave out the domain.
     stored.host = None;
+
     let mut entries = store.history(&stored)?;
     scope.apply(query, &mut entries);
     Ok(entries)
@@ -88,6 +91,7 @@ fn read_page(
     let mut page = session.ask(|store| store.history_page_of_similar_hosts(&stored, span))?;
     let was_full = page.entries.len() >= limit;
     scope.apply(query, &mut page.entries);
+
     if was_full && page.entries.len() < limit {
         // Filtered-out entries have used up part of the limit, so read again without one.
         stored.limit = u32::MAX;
@@ -114,6 +118,7 @@ impl Matches {
         let mut entries = Vec::new();
         let mut count = 0;
         let mut bounds = None;
+
         let from = from.taken_as_store_time().unix_millis();
         let mut rest = Some(Span { from, ..Span::ALL });
         while query.limit > 0
@@ -121,21 +126,25 @@ impl Matches {
         {
             let page = read_page(session, &query, scope, span)?;
             inspect(&page.entries);
+
             for entry in page.entries.into_iter().rev() {
                 // The scan goes backwards, so each entry is the oldest so far.
                 let oldest = sort_key(&entry);
                 let newest = bounds.map_or(oldest, |(_, newest)| newest);
                 bounds = Some((oldest, newest));
+
                 query.limit = query.limit.saturating_sub(1);
                 count += 1;
                 entries.push(entry);
             }
+
             if count > room {
                 entries.clear();
             }
             rest = page.rest;
         }
         entries.reverse();
+
         // Later reads use `bounds` instead: `since` is relative, and would shift while a pager
         // blocks the output.
         query.since = None;
@@ -160,6 +169,7 @@ impl Matches {
             Some(bounds) if self.entries.is_empty() => bounds,
             _ => return each(session, &self.entries),
         };
+
         let mut rest = Some(Span {
             from: first.0,
             to: last.0,

@@ -37,6 +37,7 @@ impl RowFilter {
         } else {
             FormerKeys::Relevant
         };
+
         Self {
             keys: args.keys.get(),
             pattern: args.r#match.as_deref().map(WildMatch::new),
@@ -64,14 +65,19 @@ impl RowFilter {
     }
 
     pub(in crate::commands) fn shows_key(&self, key: &Key) -> bool {
-        let is_named = self.keys.is_empty() || self.keys.contains(key);
-        let matches = |pattern: &WildMatch| pattern.matches(key.as_str());
-        is_named && self.pattern.as_ref().is_none_or(matches)
+        if !self.keys.is_empty() && !self.keys.contains(key) {
+            return false;
+        }
+        self.pattern
+            .as_ref()
+            .is_none_or(|pattern| pattern.matches(key.as_str()))
     }
 
     fn shows_host(&self, host: Option<&str>) -> bool {
-        let is_named = |name: &str| host.is_some_and(|host| is_name_of(name, host));
-        self.host.as_deref().is_none_or(is_named)
+        match &self.host {
+            Some(wanted) => host.is_some_and(|host| is_name_of(wanted, host)),
+            None => true,
+        }
     }
 
     /// Returns whether a waiter gets its own line. Without `--host`, waiters are only counted on the
@@ -103,22 +109,31 @@ impl RowFilter {
 
     /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
     pub(super) fn narrow(&self, overview: &mut Overview) {
-        let live = overview.rows.iter().filter(|row| row.state.is_live());
-        let hidden = live.filter(|row| !self.shows(row));
-        overview.held_elsewhere = hidden.map(|row| row.grant.key.clone()).collect();
+        overview.held_elsewhere = overview
+            .rows
+            .iter()
+            .filter(|row| row.state.is_live() && !self.shows(row))
+            .map(|row| row.grant.key.clone())
+            .collect();
         overview.rows.retain(|row| self.shows(row));
         overview
             .schedules
             .retain(|schedule| self.shows_schedule(schedule));
-        let waiters = overview.waiters.values().flatten();
-        let listed = waiters.filter(|waiter| self.lists_waiter(waiter));
-        overview.waiters_of_host = listed.cloned().collect();
+
+        overview.waiters_of_host = overview
+            .waiters
+            .values()
+            .flatten()
+            .filter(|waiter| self.lists_waiter(waiter))
+            .cloned()
+            .collect();
         overview.waiters_of_host.sort_by(|a, b| a.key.cmp(&b.key));
 
         let mut pasts = std::mem::take(&mut overview.pasts);
         pasts.retain(|key, past| overview.has(key) || self.shows_past(past));
         let mut diagnoses = std::mem::take(&mut overview.diagnoses);
         diagnoses.retain(|key, _| overview.has(key) || pasts.contains_key(key));
+
         overview.pasts = pasts;
         overview.diagnoses = diagnoses;
         overview.is_filtered = true;

@@ -151,10 +151,15 @@ impl RecentKeys {
     /// Returns whether another page may follow.
     fn read_page(&mut self, session: &mut Session) -> Result<bool, Error> {
         let page = session.optional(|store| store.history_page(&self.query, self.unread))?;
-        let entries = page.entries.into_iter();
-        let runs = entries.filter(|entry| entry.ending != Ending::Released);
-        self.keys.extend(runs.map(|run| run.grant.key));
-        self.unread = page.rest.unwrap_or(self.unread);
+        for entry in page.entries {
+            if entry.ending != Ending::Released {
+                self.keys.insert(entry.grant.key);
+            }
+        }
+
+        if let Some(rest) = page.rest {
+            self.unread = rest;
+        }
         Ok(page.rest.is_some())
     }
 }

@@ -31,12 +31,17 @@ pub(in crate::commands) fn read_overview(
     if let Err(error) = read_other_tables(session, filter, &mut overview) {
         overview.unread = Some(format!("earlier runs ({error:#})"));
     }
+
     overview.judge();
     if filter.hides_rows() {
         filter.narrow(&mut overview);
     } else {
-        let free = filter.keys.iter().filter(|key| !overview.has(key));
-        overview.free = free.cloned().collect();
+        overview.free = filter
+            .keys
+            .iter()
+            .filter(|key| !overview.has(key))
+            .cloned()
+            .collect();
     }
     Ok(overview)
 }
@@ -47,15 +52,23 @@ pub(in crate::commands) fn read_overview_with_output(
     filter: &RowFilter,
 ) -> Result<Overview, Error> {
     let mut overview = read_overview(session, filter)?;
-    let failed = overview.pasts.values().filter(|past| past.failures > 0);
-    let runs = failed.filter_map(|past| past.last.as_ref());
-    let mut grants: Vec<_> = runs.map(|run| run.grant.clone()).collect();
-    grants.sort_by_key(|grant| !overview.diagnoses.contains_key(&grant.key));
-    grants.truncate(OUTPUTS);
-    if !grants.is_empty() && overview.unread.is_none() {
-        let outputs = session.optional(|store| store.outputs(&grants))?;
-        let outputs = outputs.into_iter();
-        overview.outputs = outputs.map(|(grant, text)| (grant.key, text)).collect();
+
+    let mut failed_runs: Vec<_> = overview
+        .pasts
+        .values()
+        .filter(|past| past.failures > 0)
+        .filter_map(|past| past.last.as_ref())
+        .map(|run| run.grant.clone())
+        .collect();
+    failed_runs.sort_by_key(|grant| !overview.diagnoses.contains_key(&grant.key));
+    failed_runs.truncate(OUTPUTS);
+
+    if !failed_runs.is_empty() && overview.unread.is_none() {
+        overview.outputs = session
+            .optional(|store| store.outputs(&failed_runs))?
+            .into_iter()
+            .map(|(grant, text)| (grant.key, text))
+            .collect();
     }
     Ok(overview)
 }
@@ -64,6 +77,7 @@ pub(in crate::commands) fn read_overview_with_output(
 fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let mut rows = Vec::new();
     each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
+
     let mut schedules = session.ask(|store| store.logbooks(filter.only_key()))?;
     schedules.retain(|schedule| filter.shows_key(schedule.job.key()));
     Ok(Overview::of_lock_table(rows, schedules))
@@ -79,6 +93,7 @@ fn read_other_tables(
     if !overview.waiters.is_empty() {
         overview.deadlocks = deadlocks(session, filter, overview)?;
     }
+
     if filter.keys.is_empty() {
         read_runs_of_all_keys(session, filter, overview)
     } else {
@@ -96,6 +111,7 @@ fn deadlocks(
     if has_all_keys {
         return Ok(Deadlock::find(&overview.rows, &overview.waiters));
     }
+
     let waiters = waiters(session, &RowFilter::default())?;
     let mut rows = Vec::new();
     for key in waiters.keys() {

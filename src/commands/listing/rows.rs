@@ -18,25 +18,27 @@ pub(in crate::commands) fn each_page(
     filter: &RowFilter,
     mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
 ) -> Result<bool, Error> {
-    let mut all_held = true;
-    for key in &filter.keys {
-        let mut rows = session.rows(key)?;
-        all_held &= rows.iter().any(|row| row.state.is_live());
-        rows.retain(|row| filter.shows(row));
-        each(rows)?;
-    }
     if !filter.keys.is_empty() {
+        let mut all_held = true;
+        for key in &filter.keys {
+            let mut rows = session.rows(key)?;
+            all_held &= rows.iter().any(|row| row.state.is_live());
+            rows.retain(|row| filter.shows(row));
+            each(rows)?;
+        }
         return Ok(all_held);
     }
+
     let mut after = None;
     loop {
         let mut page = session.ask(|store| store.page(after.as_ref(), PAGE))?;
         page.rows
             .retain(|row| filter.shows(row) && !row.is_intent());
         each(page.rows)?;
+
         after = page.next;
         if after.is_none() {
-            return Ok(all_held);
+            return Ok(true);
         }
     }
 }
@@ -58,11 +60,12 @@ pub(in crate::commands) fn waiters(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<HashMap<Key, Vec<Waiter>>, Error> {
-    let mut waiters: HashMap<Key, Vec<Waiter>> = HashMap::new();
     let keys = match filter.keys.as_slice() {
         [] => vec![None],
         keys => keys.iter().map(Some).collect(),
     };
+
+    let mut waiters: HashMap<Key, Vec<Waiter>> = HashMap::new();
     for key in keys {
         for waiter in session.optional(|store| store.waiters(key))? {
             waiters.entry(waiter.key.clone()).or_default().push(waiter);

@@ -9,7 +9,7 @@ use super::filter::RowFilter;
 use super::former_keys;
 use crate::commands::session::{Session, last_grant, reach_of_skips};
 use crate::health::{Overview, Past, RUNS};
-use crate::lock::{self, Cause, Ends, Grant, Key, Query, Skips};
+use crate::lock::{self, Cause, Ends, Entry, Grant, Key, Query, Skips};
 use crate::schedule::LONG_RUN_REMEMBERED;
 use crate::store::{Recent, RunContext, Span};
 
@@ -25,15 +25,22 @@ pub(super) fn read_runs_of_all_keys(
     filter: &RowFilter,
     overview: &mut Overview,
 ) -> Result<(), Error> {
-    let keys = overview.keys().into_iter().cloned();
-    let (urgent, mut quiet): (Vec<_>, Vec<_>) =
-        keys.partition(|key| is_busy_or_overdue(overview, key));
+    let (urgent, mut quiet): (Vec<_>, Vec<_>) = overview
+        .keys()
+        .into_iter()
+        .cloned()
+        .partition(|key| is_busy_or_overdue(overview, key));
     read_runs(session, &urgent, overview)?;
+
     let mut former = former_keys::find(session, filter.former_keys)?;
     former.keys.extend(filter.watched_keys.iter().cloned());
     overview.omits_old_keys = former.omits_some;
-    let is_former = |key: &Key| filter.shows_key(key) && !overview.has(key);
-    quiet.extend(former.keys.into_iter().filter(is_former));
+    for key in former.keys {
+        if filter.shows_key(&key) && !overview.has(&key) {
+            quiet.push(key);
+        }
+    }
+
     let mut failed = Vec::new();
     for keys in quiet.chunks(KEYS as usize) {
         for (key, recent) in session.optional(|store| store.recent(keys, 1))? {
@@ -73,26 +80,49 @@ pub(in crate::commands) fn read_runs(
             look_for_longer_success(session, key, overview)?;
         }
 
-        let ended = |key: &Key| recent.get(key).map_or(&[][..], |runs| &runs.entries);
-        let mut by_reach: HashMap<Option<Duration>, Vec<Key>> = HashMap::new();
-        for key in keys {
-            let reach = reach_of_skips(overview.rows_of(key), ended(key));
-            by_reach.entry(reach).or_default().push(key.clone());
-        }
-        let mut by_key = HashMap::new();
-        for (reach, keys) in by_reach {
-            by_key.extend(counters(session, &keys, reach)?);
-        }
-        for (key, counters) in by_key {
-            let last_grant = last_grant(overview.rows_of(&key), ended(&key));
-            let skipped = lock::skipped_in_a_row(&counters, last_grant);
-            overview.skips.insert(key.clone(), skipped);
-            let refusals = counters.iter().filter(|skips| skips.cause != Cause::Done);
-            let refused_at = refusals.map(|skips| skips.last_time()).max();
-            overview.pasts.entry(key).or_default().refused_at = refused_at;
-        }
+        read_skips(session, keys, &recent, overview)?;
     }
     Ok(())
+}
+
+/// Adds how many starts of each key were skipped in a row, and when one was last refused.
+fn read_skips(
+    session: &mut Session,
+    keys: &[Key],
+    recent: &HashMap<Key, Recent>,
+    overview: &mut Overview,
+) -> Result<(), Error> {
+    let mut keys_by_reach: HashMap<Option<Duration>, Vec<Key>> = HashMap::new();
+    for key in keys {
+        let reach = reach_of_skips(overview.rows_of(key), entries_of(recent, key));
+        keys_by_reach.entry(reach).or_default().push(key.clone());
+    }
+
+    let mut counters_by_key = HashMap::new();
+    for (reach, keys) in keys_by_reach {
+        counters_by_key.extend(counters(session, &keys, reach)?);
+    }
+
+    for (key, counters) in counters_by_key {
+        let last_grant = last_grant(overview.rows_of(&key), entries_of(recent, &key));
+        let skipped = lock::skipped_in_a_row(&counters, last_grant);
+        overview.skips.insert(key.clone(), skipped);
+
+        let refused_at = counters
+            .iter()
+            .filter(|skips| skips.cause != Cause::Done)
+            .map(|skips| skips.last_time())
+            .max();
+        overview.pasts.entry(key).or_default().refused_at = refused_at;
+    }
+    Ok(())
+}
+
+fn entries_of<'a>(recent: &'a HashMap<Key, Recent>, key: &Key) -> &'a [Entry] {
+    match recent.get(key) {
+        Some(runs) => &runs.entries,
+        None => &[],
+    }
 }
 
 /// Returns the contexts of the runs that matter to a diagnosis.
@@ -103,14 +133,19 @@ fn contexts(
 ) -> Result<HashMap<Grant, RunContext>, Error> {
     let mut grants = Vec::new();
     for (key, runs) in recent {
+        for run in Past::runs_that_matter(&runs.entries, &runs.successes) {
+            grants.push(run.grant.clone());
+        }
+
         // Successes need their contexts only if the job may be a service: a stopped run counts as a
         // success only without a schedule.
         let facts = overview.facts(key);
         let may_be_service = facts.is_held() && facts.schedule.is_none();
-        let successes = runs.successes.iter().filter(|_| may_be_service);
-        let runs = Past::runs_that_matter(&runs.entries, &runs.successes).chain(successes);
-        grants.extend(runs.map(|run| run.grant.clone()));
+        if may_be_service {
+            grants.extend(runs.successes.iter().map(|run| run.grant.clone()));
+        }
     }
+
     session.optional(|store| store.contexts(&grants))
 }
 
@@ -121,13 +156,17 @@ fn look_for_longer_success(
     key: &Key,
     overview: &mut Overview,
 ) -> Result<(), Error> {
+    let has_history = overview.facts(key).past.longest.is_some();
+    if !has_history {
+        return Ok(());
+    }
+
     let query = Query {
         since: Some(LONG_RUN_REMEMBERED),
         limit: u32::MAX,
         ..Query::last(key, Ends::Succeeded)
     };
-    let has_history = overview.facts(key).past.longest.is_some();
-    let mut rest = has_history.then_some(Span::ALL);
+    let mut rest = Some(Span::ALL);
     while let Some(span) = rest
         && overview.facts(key).stuck_run().is_some()
     {
@@ -152,8 +191,9 @@ fn counters(
     reach: Option<Duration>,
 ) -> Result<HashMap<Key, Vec<Skips>>, Error> {
     let all = session.optional(|store| store.skips(keys, reach, COUNTERS))?;
-    let mut by_key: HashMap<Key, Vec<Skips>> = HashMap::new();
     let has_hit_limit = all.len() == COUNTERS as usize;
+
+    let mut by_key: HashMap<Key, Vec<Skips>> = HashMap::new();
     if has_hit_limit && keys.len() > 1 {
         for half in keys.chunks(keys.len().div_ceil(2)) {
             by_key.extend(counters(session, half, reach)?);

@@ -18,37 +18,53 @@ pub(in crate::commands) fn similar(
     session: &mut Session,
     key: &Key,
 ) -> Result<Option<String>, Error> {
+    let mut others = known_keys(session)?;
+    others.remove(key);
+
+    let closest = others
+        .iter()
+        .map(|other| (likeness(key.as_str(), other.as_str()), other))
+        .max_by(|(a, _), (b, _)| a.total_cmp(b));
+    match closest {
+        Some((score, other)) if score > SIMILAR => Ok(Some(other.to_string())),
+        _ => Ok(None),
+    }
+}
+
+/// Returns the keys that have a recent lease in the history, a row in the lock table, or a schedule.
+fn known_keys(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
     let recent = Query {
         limit: 10_000,
         ..Query::default()
     };
-    let ended = session.optional(|store| store.history(&recent))?;
-    let leases = ended.into_iter().filter(|entry| entry.kind != Kind::Block);
-    let mut keys: BTreeSet<Key> = leases.map(|entry| entry.grant.key).collect();
+    let mut keys: BTreeSet<Key> = session
+        .optional(|store| store.history(&recent))?
+        .into_iter()
+        .filter(|entry| entry.kind != Kind::Block)
+        .map(|entry| entry.grant.key)
+        .collect();
+
     each_row(session, &RowFilter::default(), |row| {
         keys.insert(row.grant.key);
     })?;
+
     let schedules = session.ask(|store| store.logbooks(None))?;
     keys.extend(schedules.iter().map(|state| state.job.key()).cloned());
-    keys.remove(key);
-    let rated = keys
-        .iter()
-        .map(|other| (likeness(key.as_str(), other.as_str()), other));
-    let best = rated.max_by(|one, other| one.0.total_cmp(&other.0));
-    let best = best.filter(|(likeness, _)| *likeness > SIMILAR);
-    Ok(best.map(|(_, key)| key.to_string()))
+    Ok(keys)
 }
 
 /// Returns a similarity from 0 to 1. Allows for people leaving out a generated key's checksum and
 /// prefix, as in `report` for `web-report-5bb2`.
 fn likeness(typed: &str, key: &str) -> f64 {
     let name = crontab::without_checksum(key);
-    let prefix = name.strip_suffix(typed);
     let has_checksum = name != key;
-    let is_last_part = prefix.is_some_and(|prefix| prefix.ends_with(['-', '_', '.', '/', ':']));
+    let is_last_part = name
+        .strip_suffix(typed)
+        .is_some_and(|prefix| prefix.ends_with(['-', '_', '.', '/', ':']));
     if has_checksum && is_last_part {
         return 0.99;
     }
+
     strsim::jaro_winkler(typed, key).max(strsim::jaro_winkler(typed, name))
 }
 
@@ -71,6 +87,8 @@ pub(in crate::commands) fn near_key(session: &mut Session, key: &Key) -> Option<
 
 /// Returns "; did you mean KEY?" with the [`near_key`], or an empty string if there is none.
 pub(in crate::commands) fn did_you_mean(session: &mut Session, key: &Key) -> String {
-    let near = near_key(session, key);
-    near.map_or(String::new(), |near| format!("; did you mean {near}?"))
+    match near_key(session, key) {
+        Some(near) => format!("; did you mean {near}?"),
+        None => String::new(),
+    }
 }

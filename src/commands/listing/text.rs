@@ -19,15 +19,21 @@ pub(in crate::commands) fn status_text(
     if let Some(key) = filter.card_key() {
         overview.marks = Mark::latest(session.optional(|store| store.marks(key))?);
     }
+
     let is_new =
         overview.keys().is_empty() && overview.marks.is_empty() && overview.unread.is_none();
     let text = match filter.card_key() {
         Some(key) if is_new => {
-            status::card(key, &overview, similar(session, key)?.as_deref(), screen())
+            let similar_key = similar(session, key)?;
+            status::card(key, &overview, similar_key.as_deref(), screen())
         }
         Some(key) => status::card(key, &overview, None, screen()),
         None => status::list_text(&overview, screen(), filter.all || !filter.keys.is_empty()),
     };
-    let is_held = |key| overview.held_elsewhere.contains(key) || overview.facts(key).is_held();
-    Ok((text, filter.keys.iter().all(is_held)))
+
+    let all_held = filter
+        .keys
+        .iter()
+        .all(|key| overview.held_elsewhere.contains(key) || overview.facts(key).is_held());
+    Ok((text, all_held))
 }

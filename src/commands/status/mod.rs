@@ -25,6 +25,7 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
     if args.watch {
         return watch(session, &filter);
     }
+
     let all_held = if args.only_keys {
         print_keys(&mut session, args, &filter)?
     } else if args.json {
@@ -37,6 +38,7 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
     if session.console.verbose {
         log_versions(&mut session, &filter)?;
     }
+
     if all_held {
         Ok(Exit::SUCCESS)
     } else {
@@ -56,6 +58,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     }
     let diagnoses = overview.diagnoses;
     let waiters = waiters(session, filter)?;
+
     let mut array = output::JsonArray::default();
     let all_held = each_page(session, filter, |rows| {
         let mut text = String::new();
@@ -66,12 +69,14 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         }
         Ok(output::print(&text)?)
     })?;
+
     let now = clock::host_time();
     for schedule in schedules(session, filter)? {
         let diagnosis = diagnoses.get(schedule.job.key());
         let row = Diagnosed::new(ScheduleJson::new(&schedule, now), diagnosis);
         output::print(&array.element(&row)?)?;
     }
+
     output::print(&array.end())?;
     Ok(all_held)
 }
@@ -79,12 +84,18 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
 /// Prints the keys, including those that only have a schedule. `--all` appends the history-only keys.
 fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
-    let all_held = each_row(session, filter, |row| keys.extend([row.grant.key]))?;
+    let all_held = each_row(session, filter, |row| {
+        keys.insert(row.grant.key);
+    })?;
     let schedules = schedules(session, filter)?;
     keys.extend(schedules.iter().map(|schedule| schedule.job.key()).cloned());
-    let lines = keys.iter().map(|key| format!("{key}\n"));
-    output::print(&lines.collect::<String>())?;
-    if args.all && filter.keys.is_empty() && args.host.is_none() && !args.expired {
+
+    let lines: String = keys.iter().map(|key| format!("{key}\n")).collect();
+    output::print(&lines)?;
+
+    let wants_former_keys =
+        args.all && filter.keys.is_empty() && args.host.is_none() && !args.expired;
+    if wants_former_keys {
         // Print each batch immediately: shell completion times out after a second and uses what has arrived.
         listing::each_batch_of_keys(session, |batch| {
             let mut lines = String::new();
@@ -101,29 +112,33 @@ fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> R
 
 /// Logs each version of dblock, with the hosts that used it for their latest lease.
 fn log_versions(session: &mut Session, filter: &RowFilter) -> Result<(), Error> {
-    let mut latest = BTreeMap::new();
-    let mut note = |who: Claimant, grant: Grant, acquired_at: Option<i64>| {
+    let mut latest_by_host = BTreeMap::new();
+    let mut note_lease = |who: Claimant, grant: Grant, acquired_at: Option<i64>| {
         if let Some(version) = grant.owner.dblock_version() {
-            let known = latest.entry(who.host).or_insert((acquired_at, version));
-            *known = (acquired_at, version).max(*known);
+            let lease = (acquired_at, version);
+            let latest = latest_by_host.entry(who.host).or_insert(lease);
+            *latest = lease.max(*latest);
         }
     };
+
     let recent = Query {
         keys: filter.keys.clone(),
         limit: 1000,
         ..Query::default()
     };
     for entry in session.optional(|store| store.history(&recent))? {
-        note(entry.claimant, entry.grant, entry.acquired_at);
+        note_lease(entry.claimant, entry.grant, entry.acquired_at);
     }
     each_row(session, filter, |row| {
-        note(row.claimant, row.grant, row.acquired_at)
+        note_lease(row.claimant, row.grant, row.acquired_at)
     })?;
-    let mut hosts: BTreeMap<[u8; 3], Vec<String>> = BTreeMap::new();
-    for (host, (_, version)) in latest {
-        hosts.entry(version).or_default().push(host);
+
+    let mut hosts_by_version: BTreeMap<[u8; 3], Vec<String>> = BTreeMap::new();
+    for (host, (_, version)) in latest_by_host {
+        hosts_by_version.entry(version).or_default().push(host);
     }
-    for ([major, minor, patch], hosts) in hosts {
+
+    for ([major, minor, patch], hosts) in hosts_by_version {
         let line = format!("version {major}.{minor}.{patch} on {}", hosts.join(", "));
         session.console.info(&line);
     }

@@ -25,6 +25,7 @@ pub(super) fn check(
     if args.store.quiet && result.level() == Level::Ok {
         return Ok(Exit::SUCCESS);
     }
+
     output::print(&views::check::line(&result))?;
     Ok(Exit::after_alarm(result.level()))
 }
@@ -37,6 +38,7 @@ fn judge(
     let mut result = CheckResult::default();
     let overview = listing::read_overview(&mut session, filter)?;
     result.add_rows(&overview, args.max_held);
+
     if let Some(max_age) = args.max_age {
         for key in &filter.keys {
             let last = last_success(&mut session, key, max_age)?;
@@ -49,6 +51,7 @@ fn judge(
     } else {
         result.add_troubles(&overview, own_key(filter).as_ref());
     }
+
     if let Some(limit) = args.max_skips {
         for key in &filter.keys {
             result.add_skips(key, session.skipped_in_a_row(key)?, limit);
@@ -73,6 +76,7 @@ fn last_success(session: &mut Session, key: &Key, max_age: Duration) -> Result<S
     if let Some(run) = session.ask(|store| store.history(&query))?.first() {
         return Ok(SuccessAge::Recent(run.end_time()));
     }
+
     query.since = None;
     Ok(match session.ask(|store| store.history(&query))?.first() {
         Some(run) => SuccessAge::OlderThan(max_age, run.end_time()),
@@ -87,8 +91,9 @@ fn obstacle(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
     let Some(text) = foremost(&rows).map(sentences::obstacle) else {
         return Ok(None);
     };
-    Ok(Some(match session.skipped_in_a_row(key)? {
-        0 => text,
-        skipped => format!("{text}, {skipped} skipped"),
-    }))
+
+    match session.skipped_in_a_row(key)? {
+        0 => Ok(Some(text)),
+        skipped => Ok(Some(format!("{text}, {skipped} skipped"))),
+    }
 }
