@@ -18,6 +18,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let settings = session.settings()?;
     let keep = args.keep.unwrap_or(settings.history_keep.for_gc());
+
     let kept_by_runs = settings.history_keep.for_runs();
     let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
     let lacks_unit = args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous;
@@ -33,6 +34,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
             output::rough(kept_by_runs)
         ));
     }
+
     let mut closed = 0;
     let mut waiters = 0;
     let mut entries = 0;
@@ -44,11 +46,13 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
         closed += swept.closed;
         waiters += swept.waiters;
         entries += swept.entries;
+
         if !swept.more {
             break;
         }
         clock::pause(PAUSE);
     }
+
     session.console.info(&format_args!(
         "deleted {closed} other lock rows, {waiters} waiter rows and {entries} history entries"
     ));

@@ -20,14 +20,17 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
         output::print(&schema(&mut session)?)?;
         return Ok(Exit::SUCCESS);
     }
+
     if args.trim_history {
         let needs = [("--trim-history", Requirement::Feature(Feature::History))];
         if let Some(why) = store::refusal(&*session.settings()?.endpoint, &needs) {
             return Err(ConfigError::Usage(why).into());
         }
     }
+
     let state = create_tables(&mut session, args.store.connect_timeout.unwrap_or_default())?;
     report(&mut session, state)?;
+
     if args.trim_history {
         session.ask(|store| store.enable_trimming())?;
         let text = "from now on, runs delete history older than their host's history-keep \
@@ -47,6 +50,7 @@ fn create_tables(session: &mut Session, patience: Duration) -> Result<Initialize
             Ok(state) => return Ok(state),
             Err(error) => error,
         };
+
         let is_unreachable = matches!(error.downcast_ref(), Some(StoreError::Unreachable(_)));
         if !is_unreachable || clock::now() + RETRY >= give_up {
             return Err(error);
@@ -64,6 +68,7 @@ fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> 
             .warn(&"this store needs no tables, so it was not contacted; 'dblock doctor' tests it");
         return Ok(());
     }
+
     let pending = session.ask(|store| store.pending_upgrade());
     match state {
         Initialized::Created => console.warn(&"the tables were created"),
@@ -76,6 +81,7 @@ fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> 
         }
         Initialized::Unchanged => {}
     }
+
     match pending {
         Ok(None) => {}
         Ok(Some(finding)) if finding.severity == Severity::Ok => console.warn(&finding.seen),
@@ -96,6 +102,7 @@ fn schema(session: &mut Session) -> Result<String, ConfigError> {
     if let Some(schema) = settings.and_then(|settings| settings.endpoint.schema()) {
         return Ok(schema);
     }
+
     let offers = store::offers();
     match offers.iter().find_map(|offer| offer.schema) {
         Some(schema) => Ok(schema.to_owned()),

@@ -8,7 +8,7 @@ use anyhow::Error;
 
 use super::session::Session;
 use crate::lock::{Claimant, End, Ends, Entry, Grant, Key, Owner, Query, State, Token};
-use crate::store::{self, Store};
+use crate::store;
 use crate::system::moment::StoreTime;
 
 /// Moves the expired leases of a key to the history. Returns whether there were any.
@@ -52,14 +52,19 @@ pub(super) fn record_next(
         token: Token(0),
     };
     let mut entry = make(last.as_ref().map_or(&no_grant, |last| &last.grant));
+
     if let Some(last_end) = last.and_then(|last| last.ended_at) {
         if now.is_none() {
-            let read_time =
-                |store: &mut dyn Store| store::amend(store, key, |_, now| now.store_time());
-            now = session.ask(read_time)?.pop();
+            now = session
+                .ask(|store| store::amend(store, key, |_, now| now.store_time()))?
+                .pop();
         }
-        let now = now.map(StoreTime::unix_millis);
-        entry.ended_at = now.max(Some(last_end.saturating_add(1)));
+        let earliest = last_end.saturating_add(1);
+        entry.ended_at = Some(match now {
+            Some(now) => now.unix_millis().max(earliest),
+            None => earliest,
+        });
     }
+
     session.optional(|store| store.record(&entry))
 }

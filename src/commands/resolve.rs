@@ -39,13 +39,15 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
         let why = "there is no terminal to ask for confirmation: use --yes";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
+
     let filter = RowFilter::matching(Some(pattern));
     let overview = read(&mut session, &filter)?;
-    let mut keys = overview.keys();
-    keys.retain(|key| !Ledger::is_key(key) && can_be_resolved(&overview, key));
-    let (running, keys): (Vec<&Key>, Vec<&Key>) = keys
+    let mut resolvable = overview.keys();
+    resolvable.retain(|key| !Ledger::is_key(key) && can_be_resolved(&overview, key));
+    let (running, keys): (Vec<&Key>, Vec<&Key>) = resolvable
         .iter()
         .partition(|key| running_job(&overview, key).is_some());
+
     for key in &running {
         console.warn(&format_args!(
             "\"{key}\" is left alone, because its job is running"
@@ -57,14 +59,20 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
         ));
         return Ok(Status::NotHeld.into());
     }
-    let asks = !args.yes && !keys.is_empty();
-    if asks && !output::confirm(&question(&overview, &keys))? {
+
+    let must_confirm = !args.yes && !keys.is_empty();
+    if must_confirm && !output::confirm(&question(&overview, &keys))? {
         console.warn(&"nothing was resolved: not confirmed");
         return Ok(Status::Usage.into());
     }
+
     // Read again, because the user may have taken a while to confirm.
-    let newer = asks.then(|| read(&mut session, &filter)).transpose()?;
-    let latest = newer.as_ref().unwrap_or(&overview);
+    let latest = if must_confirm {
+        &read(&mut session, &filter)?
+    } else {
+        &overview
+    };
+
     let mut is_one_running = !running.is_empty();
     for (done, key) in keys.iter().enumerate() {
         let exit = resolve_one(&mut session, latest, key, &args.reason)
@@ -79,11 +87,16 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
 }
 
 fn question(overview: &Overview, keys: &[&Key]) -> String {
-    let line = |key: &&Key| match overview.diagnoses.get(*key) {
-        Some(diagnosis) => plain(&format!("  {key}: {}", diagnosis.kind)) + "\n",
-        None => plain(&format!("  {key}: due, and not yet run")) + "\n",
-    };
-    let lines = String::from_iter(keys.iter().map(line));
+    let mut lines = String::new();
+    for &key in keys {
+        let line = match overview.diagnoses.get(key) {
+            Some(diagnosis) => format!("  {key}: {}", diagnosis.kind),
+            None => format!("  {key}: due, and not yet run"),
+        };
+        lines += &plain(&line);
+        lines.push('\n');
+    }
+
     format!(
         "These jobs will count as dealt with, and not run before they are due again:\n{lines}Resolve them?"
     )
@@ -120,23 +133,25 @@ fn resolve_one(
     if let Some(Err(run)) = answers.last() {
         return Ok(refuse_running(session, run));
     }
+
     // Each server of a quorum has answered, and some may be behind.
-    let answers = || answers.iter().flatten();
-    if answers().any(|answer| answer.has_expired_lease) {
+    let resolved: Vec<&Afterwards> = answers.iter().flatten().collect();
+    let has_expired_lease = resolved.iter().any(|answer| answer.has_expired_lease);
+    let now = resolved.iter().map(|answer| answer.now).max();
+    let due_at = resolved.iter().filter_map(|answer| answer.due_at).max();
+
+    if has_expired_lease {
         operator_entries::clear_expired(session, key)?;
     }
-    let now = answers().map(|answer| answer.now).max();
-    let entry = |grant: &_| Entry::resolution(grant, who, reason);
-    operator_entries::record_next(session, key, now, entry)?;
+    operator_entries::record_next(session, key, now, |grant| {
+        Entry::resolution(grant, who, reason)
+    })?;
 
-    let due_at = answers().filter_map(|answer| answer.due_at).max();
-    let next = due_at
-        .zip(now)
-        .map(|(at, now)| format!("; it is due again at {}", moment_in_zone(at, now)));
-    console.notice(&format_args!(
-        "\"{key}\" is resolved{}",
-        next.unwrap_or_default()
-    ));
+    let mut line = format!("\"{key}\" is resolved");
+    if let (Some(due_at), Some(now)) = (due_at, now) {
+        line += &format!("; it is due again at {}", moment_in_zone(due_at, now));
+    }
+    console.notice(&line);
     Ok(Exit::SUCCESS)
 }
 
@@ -168,13 +183,17 @@ fn read(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
 }
 
 fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
-    let facts = overview.facts(key);
-    let kind = overview.diagnoses.get(key).map(|diagnosis| diagnosis.kind);
+    if let Some(diagnosis) = overview.diagnoses.get(key)
+        && diagnosis.kind != DiagnosisKind::Mismatch
+    {
+        return true;
+    }
+
     // A mismatch lasts until its cause is gone, but it may hide a due time without a success.
-    kind.is_some_and(|kind| kind != DiagnosisKind::Mismatch)
-        || facts
-            .schedule
-            .is_some_and(|state| state.job.has_troubled_due_time(facts.rows))
+    let facts = overview.facts(key);
+    facts
+        .schedule
+        .is_some_and(|state| state.job.has_troubled_due_time(facts.rows))
 }
 
 fn running_job<'a>(overview: &'a Overview, key: &Key) -> Option<&'a Holder> {

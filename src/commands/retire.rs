@@ -21,6 +21,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let console = session.console;
     let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
     let unreported_gap = unreported_gap(&mut session, key)?;
+
     session.write(|store, _| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known = session.write(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
@@ -28,6 +29,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if let Some(advice) = connected.and_then(|connected| connected.advice) {
         console.warn(&format_args!("warning: {advice}"));
     }
+
     let had_expired = operator_entries::clear_expired(&mut session, key)?;
     let overview = read_overview(&mut session, &RowFilter::of_keys(vec![key.clone()]))?;
     let has_failed = overview.facts(key).past.failures > 0;
@@ -40,6 +42,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         ));
         return Ok(Status::NotHeld.into());
     }
+
     let who = config::claimant(&["dblock".into(), "retire".into()], None);
     if has_failed {
         operator_entries::record_next(&mut session, key, None, |grant| {
@@ -48,6 +51,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     } else {
         operator_entries::record_command(&mut session, key, who, Entry::RETIRED)?;
     }
+
     let effect = if has_marks {
         ", and --once and --order start afresh"
     } else {
@@ -61,6 +65,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     } else {
         console.info(&text);
     }
+
     if let Some(gap) = unreported_gap {
         let times = missed_times(gap, clock::host_time());
         console.advise(&format_args!(

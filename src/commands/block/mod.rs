@@ -27,25 +27,29 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     if let Some(pattern) = &args.r#match {
         return block_all(session, pattern, &args.rest);
     }
-    let (args, wait) = (&args.rest.block, args.rest.wait);
+
+    let wait = args.rest.wait;
+    let args = &args.rest.block;
     let key = required_key(&args.key)?;
     let console = session.console;
     let claimant = config::claimant(&[], args.reason.clone());
     block_key(&mut session, key, args.length, &claimant)?;
+
     // The block is already in place, so an error in building the message must not fail the command.
-    let doubt = unknown_key_hint(&mut session, key).unwrap_or_default();
+    let hint = unknown_key_hint(&mut session, key).unwrap_or_default();
     let unblock = format!("'{}'", on_key("unblock", key));
     let until = args.length.map_or(unblock, output::after);
     let others = holders_and_waiters(&mut session, key);
     console.notice(&format_args!(
-        "\"{key}\" is blocked until {until}{others}{doubt}"
+        "\"{key}\" is blocked until {until}{others}{hint}"
     ));
     put_off::report(&mut session, &[key], args.length);
 
     let Some(limit) = wait else {
         return Ok(Exit::SUCCESS);
     };
-    // A deployment would take the status 0 for the end of that job.
+    // `block report --wait` would exit with 0 while `report-93ae` still runs, and a deployment would
+    // take that for the end of the job.
     if let Ok(Some(meant)) = running_job_with_name(&mut session, key) {
         console.warn(&format_args!(
             "\"{meant}\" is running, and is not blocked; if you mean that job, use its whole key"
@@ -80,6 +84,7 @@ pub(super) fn unblock(
     if let Some(pattern) = &args.r#match {
         return unblock_all(session, pattern);
     }
+
     let key = required_key(&args.rest.key)?;
     let console = session.console;
     let was_blocked = unblock_key(&mut session, key)?;
@@ -88,6 +93,7 @@ pub(super) fn unblock(
         console.warn(&format_args!("\"{key}\" was not blocked{hint}"));
         return Ok(Status::NotHeld.into());
     }
+
     let others = holders_and_waiters(&mut session, key);
     console.notice(&format_args!("\"{key}\" is no longer blocked{others}"));
     Ok(Exit::SUCCESS)
@@ -98,6 +104,7 @@ pub(super) fn unblock(
 fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Result<Exit, Error> {
     let args = &options.block;
     let console = session.console;
+
     let mut filter = RowFilter::matching(Some(pattern));
     filter.former_keys = FormerKeys::All;
     let overview = read_overview(&mut session, &filter)?;
@@ -105,6 +112,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
         // Jobs that appear only in the history would stay unblocked, and run during the maintenance.
         return Err(StoreError::Unavailable(format!("cannot read {unread}")).into());
     }
+
     let mut keys = overview.keys();
     keys.retain(|key| !Ledger::is_key(key));
     if keys.is_empty() {
@@ -113,21 +121,20 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
         ));
         return Ok(Status::NotHeld.into());
     }
-    let lasts_longer = |row: &Holder| {
-        let outlasts = |length| row.remaining > length;
-        row.kind == Kind::Block && (row.has_no_end() || args.length.is_some_and(outlasts))
-    };
+
     let (kept, blocked): (Vec<&Key>, Vec<&Key>) = keys
         .iter()
-        .partition(|key| overview.rows_of(key).iter().any(lasts_longer));
+        .partition(|key| has_longer_block(overview.rows_of(key), args.length));
     let claimant = config::claimant(&[], args.reason.clone());
     for (done, key) in blocked.iter().enumerate() {
         block_key(&mut session, key, args.length, &claimant)
             .with_context(|| format!("only {done} of {} keys are blocked", blocked.len()))?;
     }
 
-    let unblock = || "they are unblocked".to_owned();
-    let until = args.length.map_or_else(unblock, output::after);
+    let until = match args.length {
+        Some(length) => output::after(length),
+        None => "they are unblocked".to_owned(),
+    };
     let mut running = Vec::new();
     // A job may have started while the blocks were being placed.
     let listed = each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
@@ -136,6 +143,7 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
         }
     });
     running.dedup();
+
     report(console, &format!("blocked until {until}"), &blocked);
     report(console, "already blocked for longer, and left alone", &kept);
     report(console, "still held, which a block does not end", &running);
@@ -145,10 +153,18 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
         ));
     }
     put_off::report(&mut session, &blocked, args.length);
+
     match options.wait {
         Some(limit) => wait::until_free(&mut session, &Vec::from_iter(keys), limit),
         None => Ok(Exit::SUCCESS),
     }
+}
+
+/// Returns whether a key's rows include a block that has no end, or that outlasts `length`.
+fn has_longer_block(rows: &[Holder], length: Option<Duration>) -> bool {
+    rows.iter()
+        .filter(|row| row.kind == Kind::Block)
+        .any(|block| block.has_no_end() || length.is_some_and(|length| block.remaining > length))
 }
 
 fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
@@ -163,6 +179,7 @@ fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
         console.warn(&format_args!("no blocked key matches '{pattern}'"));
         return Ok(Status::NotHeld.into());
     }
+
     for (done, key) in blocked.iter().enumerate() {
         unblock_key(&mut session, key)
             .with_context(|| format!("only {done} of {} keys are unblocked", blocked.len()))?;
@@ -178,6 +195,7 @@ fn block_key(
     claimant: &Claimant,
 ) -> Result<(), Error> {
     session.write(|store, _| store.block(key, length, claimant))?;
+
     let what = match length {
         Some(length) => format!("blocked for {}", output::rough(length)),
         None => "blocked".to_owned(),
@@ -220,11 +238,14 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
     if !is_unknown(session, key)? {
         return Ok(String::new());
     }
+
     let mut text = "; but this key is unknown".to_owned();
     if key.as_str().contains(['*', '?']) {
         text += ", and a pattern needs --match";
     }
-    text.extend(similar(session, key)?.map(|other| format!("; did you mean {other}?")));
+    if let Some(other) = similar(session, key)? {
+        text += &format!("; did you mean {other}?");
+    }
     Ok(text)
 }
 
@@ -233,8 +254,11 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
 fn holders_and_waiters(session: &mut Session, key: &Key) -> String {
     let mut holders = session.rows(key).unwrap_or_default();
     holders.retain(|row| row.state.is_live());
-    let waiters = session.optional(|store| store.waiters(Some(key)));
-    let text = match &holders[..] {
+    let waiters = session
+        .optional(|store| store.waiters(Some(key)))
+        .unwrap_or_default();
+
+    let mut text = match &holders[..] {
         [] => String::new(),
         [row] if row.kind == Kind::Run => {
             format!("; {} keeps it until its job ends", row.claimant.host)
@@ -242,8 +266,8 @@ fn holders_and_waiters(session: &mut Session, key: &Key) -> String {
         [row] => format!("; {} keeps it until it is released", row.claimant.host),
         _ => format!("; {} holders keep it until they finish", holders.len()),
     };
-    match waiters.map_or(0, |waiters| waiters.len()) {
-        0 => text,
-        count => format!("{text}; {count} waiting"),
+    if !waiters.is_empty() {
+        text += &format!("; {} waiting", waiters.len());
     }
+    text
 }

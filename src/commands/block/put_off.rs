@@ -14,23 +14,27 @@ use crate::system::moment::StoreTime;
 pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Duration>) {
     let Some(length) = length else { return };
     let only_key = if let [key] = keys { Some(*key) } else { None };
-    let mut put_off = Vec::new();
-    for state in session
+    let schedules = session
         .ask(|store| store.logbooks(only_key))
-        .unwrap_or_default()
-    {
+        .unwrap_or_default();
+
+    let mut put_off = Vec::new();
+    for state in schedules {
         let key = state.job.key().clone();
         if keys.binary_search(&&key).is_err() {
             continue;
         }
+
         let is_running = state.job.may_have_begun(state.job.due_at(), state.job.now)
             && session
                 .rows(&key)
                 .is_ok_and(|rows| rows.iter().any(Holder::is_running));
-        let due = state.put_off_until(state.job.now + length, is_running);
-        put_off.extend(due.map(|due| (due, state)));
+        if let Some(due) = state.put_off_until(state.job.now + length, is_running) {
+            put_off.push((due, state));
+        }
     }
     put_off.sort_by_key(|(due, state)| (*due, state.job.key().clone()));
+
     let line = match &put_off[..] {
         [] => return,
         [(due, state)] if only_key.is_some() => format!(
@@ -41,21 +45,23 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
             on_key("resolve", state.job.key())
         ),
         runs => {
-            let name = |(due, state): &(StoreTime, ScheduleState)| {
-                format!(
-                    "{} of {}",
-                    state.job.key(),
-                    moment_in_zone(*due, state.job.now)
-                )
-            };
+            let names: Vec<_> = runs
+                .iter()
+                .map(|(due, state)| name_of_run(*due, state))
+                .collect();
             format!(
                 "these runs are only put off, and hosts that still wait start them when the block ends: {}; to drop one, run '{}' once it is due",
-                some_of(&Vec::from_iter(runs.iter().map(name))),
+                some_of(&names),
                 Suggester::current().command("resolve KEY --reason TEXT")
             )
         }
     };
     session.console.notice(&line);
+}
+
+fn name_of_run(due: StoreTime, state: &ScheduleState) -> String {
+    let time = moment_in_zone(due, state.job.now);
+    format!("{} of {time}", state.job.key())
 }
 
 /// Returns a round value for `--for` that drops the run for `due`: the block ends after the hosts
@@ -67,6 +73,7 @@ fn length_that_drops(due: StoreTime, state: &ScheduleState) -> Duration {
         .into_iter()
         .find(|unit| *unit <= margin)
         .unwrap_or(1);
+
     let shortest = end_of_wait.since(state.job.now).as_secs();
     Duration::from_secs((shortest.div_ceil(unit) + 1) * unit)
 }

@@ -23,16 +23,18 @@ pub(super) fn until_free(
 ) -> Result<Exit, Error> {
     let console = session.console;
     let give_up = clock::now() + limit;
-    // A deployment that runs under dblock would wait for itself.
+    // A deployment that runs under dblock holds a lease too, and must not wait for itself.
     let outers = config::outer_leases().unwrap_or_default();
     let is_own = |row: &Holder| outers.iter().any(|outer| outer.owner == row.grant.owner);
     let filter = match keys {
         [key] => RowFilter::of_keys(vec![(*key).clone()]),
         _ => RowFilter::default(),
     };
-    let mut owes_reason = console.is_watched();
+
+    let mut must_announce_wait = console.is_watched();
     loop {
-        let (mut holders, mut blocks) = (Vec::new(), 0);
+        let mut holders = Vec::new();
+        let mut blocks = 0;
         each_row(session, &filter, |row| {
             if keys.binary_search(&&row.grant.key).is_err() {
                 return;
@@ -43,28 +45,30 @@ pub(super) fn until_free(
                 holders.push(row);
             }
         })?;
+
         let is_blocked = blocks == keys.len();
         if holders.is_empty() && is_blocked {
             return Ok(Exit::SUCCESS);
         }
-        let by_key = holders.chunk_by(|a, b| a.grant.key == b.grant.key);
-        let obstacles = by_key.map(|rows| output::held_by(&rows[0].grant.key, rows));
+
+        let obstacles = holders
+            .chunk_by(|a, b| a.grant.key == b.grant.key)
+            .map(|rows| output::held_by(&rows[0].grant.key, rows));
         if !is_blocked || clock::now() >= give_up {
             for obstacle in obstacles {
                 console.warn(&obstacle);
             }
-            console.warn(&if is_blocked {
-                format!(
-                    "gave up waiting after {}; the block stays",
-                    output::rough(limit)
-                )
+            if is_blocked {
+                let waited = output::rough(limit);
+                console.warn(&format!("gave up waiting after {waited}; the block stays"));
             } else {
-                "gave up waiting, because the block has ended; jobs can start again".to_owned()
-            });
+                console.warn(&"gave up waiting, because the block has ended; jobs can start again");
+            }
             return Ok(Status::Busy.into());
         }
-        if owes_reason {
-            owes_reason = false;
+
+        if must_announce_wait {
+            must_announce_wait = false;
             for obstacle in obstacles {
                 console.waiting(&sentences::waiting(&obstacle, None));
             }

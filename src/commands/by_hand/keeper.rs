@@ -99,6 +99,7 @@ impl Keeper {
             ..claimant.clone()
         }
         .fitted();
+
         let plan = KeeperPlan {
             process: &process,
             lease: LeasePlan {
@@ -111,15 +112,9 @@ impl Keeper {
             hidden: config::credential_variables(Some(settings)),
             console,
         };
-        let start = || {
-            // If SIGCHLD were ignored, the pid of a dead keeper could be reused.
-            signals::heed_children()?;
-            let (near, far) = Channel::pair()?;
-            let body = |mask| serve(far, mask, plan, claim, settings);
-            let started = fork::spawn(c"lock-keeper", near, body)?;
-            signals::heed_alarm().map(|()| started)
-        };
-        let (pid, channel) = start().context("cannot start the process that renews the lease")?;
+        let (pid, channel) = spawn(plan, claim, settings)
+            .context("cannot start the process that renews the lease")?;
+
         Ok(Self {
             pid,
             channel,
@@ -131,21 +126,23 @@ impl Keeper {
     /// the signal handlers are installed.
     pub(super) fn interrupt_when_process_ends(&self) -> Result<(), Error> {
         let process = Arc::clone(&self.process);
-        let watcher = thread::Builder::new()
+        thread::Builder::new()
             .name("watcher".into())
             .spawn(move || {
                 signals::leave_to_other_threads();
                 process.await_end();
                 signals::send(getpid(), SIGALRM).ok();
-            });
-        watcher.map(drop).context("cannot watch the process")
+            })
+            .context("cannot watch the process")?;
+        Ok(())
     }
 
     /// Returns a message if the process has ended.
     pub(super) fn process_ended(&self) -> Option<String> {
-        let pid = self.process.pid();
-        let has_ended = self.process.has_ended();
-        has_ended.then(|| format!("process {pid} has ended"))
+        if !self.process.has_ended() {
+            return None;
+        }
+        Some(format!("process {} has ended", self.process.pid()))
     }
 
     /// Hands the lease to the keeper, and waits up to `limit` for confirmation. `started` is when
@@ -163,6 +160,7 @@ impl Keeper {
             sent: granted.sent.since_boot(),
             waited: granted.sent - started,
         });
+
         match receive::<Result<(), String>>(&self.channel, limit) {
             Ok(Some(answer)) => answer.map_err(Error::msg),
             Ok(None) => Err(anyhow!("its process has died")),
@@ -180,6 +178,20 @@ impl Keeper {
     }
 }
 
+/// Forks the keeper. Returns its pid, and the end of the channel that `acquire` keeps.
+fn spawn(plan: KeeperPlan<'_>, claim: &Claim, settings: &Settings) -> io::Result<(Pid, Channel)> {
+    // If SIGCHLD were ignored, the pid of a dead keeper could be reused.
+    signals::heed_children()?;
+
+    let (near, far) = Channel::pair()?;
+    let started = fork::spawn(c"lock-keeper", near, |mask| {
+        serve(far, mask, plan, claim, settings)
+    })?;
+
+    signals::heed_alarm()?;
+    Ok(started)
+}
+
 /// Waits for a message. Fails with `WouldBlock` after `limit`.
 fn receive<T: DeserializeOwned>(channel: &Channel, limit: Duration) -> io::Result<Option<T>> {
     clock::await_readable(&[channel.as_fd()], limit)?;
@@ -195,6 +207,7 @@ fn serve(
     settings: &Settings,
 ) -> io::Result<()> {
     fork::leave_caller()?;
+
     let lease: Handover = loop {
         match receive(&channel, Duration::from_secs(3600)) {
             Ok(Some(lease)) => break lease,
@@ -202,30 +215,36 @@ fn serve(
             Ok(None) | Err(_) => return Ok(()),
         }
     };
-    let prepare = || -> Result<_, Error> {
-        let grant = Grant {
-            key: claim.key.clone(),
-            slot: lease.slot,
-            owner: lease.owner.parse()?,
-            token: Token(lease.token),
-        };
-        let release_notices = NoticeListener::new(&listener_name(&grant.key, &grant.owner))?;
-        let events = claim.open_store(settings, plan.lease.line.call_limit(), Connect::AtOnce)?;
-        // Unblock the signals now that the handlers absorb them, or a hook would inherit them
-        // blocked.
-        mask.thread_set_mask()?;
-        let sent = Tick::from_boot(lease.sent);
-        Ok(KeptLease::new(
-            plan,
-            grant,
-            sent,
-            lease.waited,
-            release_notices,
-            events,
-        )?)
-    };
-    let kept = prepare().map_err(|error| format!("{error:#}"));
+
+    let kept = take_over(&lease, mask, plan, claim, settings).map_err(|error| format!("{error:#}"));
     channel.send(&kept.as_ref().map(drop));
     drop(channel);
+
     kept.map_err(io::Error::other)?.run()
+}
+
+/// Sets the keeper up to renew the lease that `acquire` has handed over.
+fn take_over<'a>(
+    lease: &Handover,
+    mask: SigSet,
+    plan: KeeperPlan<'a>,
+    claim: &Claim,
+    settings: &Settings,
+) -> Result<KeptLease<'a>, Error> {
+    let grant = Grant {
+        key: claim.key.clone(),
+        slot: lease.slot,
+        owner: lease.owner.parse()?,
+        token: Token(lease.token),
+    };
+    let release_notices = NoticeListener::new(&listener_name(&grant.key, &grant.owner))?;
+    let events = claim.open_store(settings, plan.lease.line.call_limit(), Connect::AtOnce)?;
+
+    // Unblock the signals now that the handlers absorb them, or a hook would inherit them
+    // blocked.
+    mask.thread_set_mask()?;
+
+    let sent = Tick::from_boot(lease.sent);
+    let kept = KeptLease::new(plan, grant, sent, lease.waited, release_notices, events)?;
+    Ok(kept)
 }

@@ -56,10 +56,12 @@ impl<'a> KeptLease<'a> {
         events: Events,
     ) -> io::Result<Self> {
         let wake_ups = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
-        let process = plan.process.descriptor();
-        for source in process.into_iter().chain([release_notices.as_fd()]) {
-            wake_ups.add(source, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
+        let readable = EpollEvent::new(EpollFlags::EPOLLIN, 0);
+        if let Some(process) = plan.process.descriptor() {
+            wake_ups.add(process, readable)?;
         }
+        wake_ups.add(release_notices.as_fd(), readable)?;
+
         let tenure = Tenure {
             claimant: plan.claimant.clone(),
             granted_at: sent,
@@ -85,6 +87,7 @@ impl<'a> KeptLease<'a> {
         if result.is_err() && !self.lease.is_given_back() {
             self.report_loss(&Loss::Died);
         }
+
         if let Some(hook) = self.hook.take()
             && let Err(error) = hook.wait(|| {})
         {
@@ -107,11 +110,13 @@ impl<'a> KeptLease<'a> {
                 }
                 return Ok(());
             }
+
             self.decide(now);
             self.poll_hook();
             for call in self.renewer.due_calls(&mut self.lease, now) {
                 self.events.ask(call);
             }
+
             if self.lease.is_over() {
                 self.report_failed_release(now);
                 return Ok(());
@@ -124,6 +129,7 @@ impl<'a> KeptLease<'a> {
         if self.lease.is_given_back() {
             return;
         }
+
         if self.plan.process.has_ended() {
             // Only the process's parent gets its exit status, so the keeper cannot record a success.
             self.lease.release(End::Finished { succeeded: false }, now);
@@ -139,14 +145,15 @@ impl<'a> KeptLease<'a> {
 
     fn wait(&mut self, now: Tick) -> io::Result<()> {
         let is_held = !self.lease.is_given_back();
-        let must_look = self.hook.is_some() || self.plan.process.descriptor().is_none();
-        let moments = [
+        let must_poll = self.hook.is_some() || self.plan.process.descriptor().is_none();
+        let deadlines = [
             self.lease.wake_at(),
-            must_look.then(|| now + POLL),
+            must_poll.then(|| now + POLL),
             is_held.then(|| self.lease.expires_at()),
         ];
-        let until = moments.into_iter().flatten().min();
+        let until = deadlines.into_iter().flatten().min();
         let wake_ups = is_held.then(|| self.wake_ups.0.as_fd());
+
         // Ignore signals: the keeper must survive whatever kills the process, to release the lease.
         let answers = self.events.await_answers(until, wake_ups)?;
         for answer in answers {
@@ -162,6 +169,7 @@ impl<'a> KeptLease<'a> {
             return;
         }
         self.has_reported_loss = true;
+
         let grant = self.renewer.grant();
         let reason = format!("\"{}\" is lost ({loss})", grant.key);
         let outcome = ending_after(loss).as_str();
@@ -185,22 +193,32 @@ impl<'a> KeptLease<'a> {
                 Err(error) => self.warn_of_hook(&error),
             }
         }
-        let KeeperPlan {
-            console, process, ..
-        } = self.plan;
+
+        self.terminate_process(&reason);
+    }
+
+    fn terminate_process(&self, reason: &str) {
+        let console = self.plan.console;
+        let process = self.plan.process;
         let pid = process.pid();
         console.warn(&format_args!("{reason}, sending SIGTERM to process {pid}"));
+
         // Send SIGCONT too, because a stopped process would not handle SIGTERM.
-        let send = |sig: Sig| process.signal(sig.number());
-        if let Err(error) = send(Sig::Term).and_then(|()| send(Sig::Cont)) {
+        let sent = process
+            .signal(Sig::Term.number())
+            .and_then(|()| process.signal(Sig::Cont.number()));
+        if let Err(error) = sent {
             console.warn(&format_args!("cannot signal process {pid}: {error}"));
         }
     }
 
     /// Reaps the hook if it has ended, and kills it if its time is up.
     fn poll_hook(&mut self) {
-        match self.hook.take().map_or(Ok(None), RunningHook::poll) {
-            Ok(hook) => self.hook = hook,
+        let Some(hook) = self.hook.take() else {
+            return;
+        };
+        match hook.poll() {
+            Ok(still_running) => self.hook = still_running,
             Err(error) => self.warn_of_hook(&error),
         }
     }

@@ -35,6 +35,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     let process = args.while_pid.map(keeper::watch).transpose()?;
     let settings = session.settings()?;
     let mut claimant = config::claimant(&[], claim.note.clone());
+
     // Fork first: the check for an enclosing lease may leave a thread behind.
     let keeper = process
         .map(|process| Keeper::fork(process, &claim, &mut claimant, args, settings, console))
@@ -42,12 +43,14 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     if let Err(refused) = enclosing_lease(&claim, false, Some(settings), &config::outer_leases()?) {
         return Ok(refused.print(console));
     }
+
     let mut events = claim.open_store(settings, settings.connect_timeout, Connect::AtOnce)?;
     if let Some(keeper) = &keeper {
         // The keeper acts on a revocation, so `force-release` has to wait, as it does for a job.
         claim.kind = Kind::Run;
         keeper.interrupt_when_process_ends()?;
     }
+
     let key = &claim.key;
     let started = clock::now();
     let obtained = claim.acquire_with_progress(claimant, None, settings, &mut events, console)?;
@@ -61,6 +64,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         (Err(refusal), None) => return Ok(Refused::of(refusal, &claim).print(console)),
     };
     events.forget(key, granted.former.clone());
+
     let lease = NewLease {
         granted,
         ttl: claim.ttl.get(),
@@ -76,6 +80,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         console.info(&format!("\"{key}\" granted with token {token}"));
         return Ok(Exit::SUCCESS);
     };
+
     if let Some(keeper) = keeper {
         keeper.kill();
     }
@@ -110,6 +115,7 @@ impl NewLease {
             let why = "the database took too long to answer for this TTL";
             return Err((Status::Unavailable, why.to_owned()));
         }
+
         if let Some(keeper) = keeper {
             let handed_over = keeper.hand_over(&self.granted, self.started, self.time_left() / 4);
             if let Err(why) = handed_over {
@@ -117,12 +123,12 @@ impl NewLease {
                 return Err((Status::Internal, why));
             }
         }
-        print_owner(args, &self.granted.grant, self.time_left()).map_err(|why| {
-            (
-                Status::Internal,
-                format!("cannot write the owner id: {why}"),
-            )
-        })
+
+        if let Err(why) = print_owner(args, &self.granted.grant, self.time_left()) {
+            let why = format!("cannot write the owner id: {why}");
+            return Err((Status::Internal, why));
+        }
+        Ok(())
     }
 
     /// Tries for up to `limit` to release the lease. Returns what has become of it, for a message.
@@ -132,6 +138,7 @@ impl NewLease {
         if is_released {
             return "was released".to_owned();
         }
+
         let left = rough(self.time_left());
         format!(
             "could not be released and expires in {left}, owner {}",
@@ -164,11 +171,13 @@ pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Erro
         Ok(held) => held,
         Err(why) => return Ok(not_held(console, &why)),
     };
+
     // A row that another version wrote may have any TTL.
     let ttl = match args.ttl {
         Some(ttl) => ttl,
         None => Ttl::new(held.ttl).context("cannot keep the lease's current TTL")?,
     };
+
     let why = match session.ask(|store| store.renew(&held.grant, ttl, Revive::Refused))? {
         Renewed::Extended => {
             console.info(&format_args!("\"{key}\" renewed for {ttl}"));
@@ -185,6 +194,7 @@ pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, 
     let owner = &args.lease.owner;
     // Dismiss the keeper first, or it could find the row gone and report a lost lease.
     keeper::dismiss(key, owner);
+
     let mut rows = session.rows(key)?;
     if let Some(row) = rows.iter().find(|row| row.grant.owner == *owner) {
         match session.give_back(&row.grant, FINISHED, Entry::given_back(row).as_ref())? {
@@ -204,9 +214,13 @@ pub(super) fn find(
     owner: &Owner,
 ) -> Result<Result<Holder, String>, Error> {
     let rows = session.rows(key)?;
-    let is_own = |row: &&Holder| row.grant.owner == *owner && row.state == State::Held;
-    let own = rows.iter().find(is_own).cloned();
-    Ok(own.ok_or_else(|| why_not(key, owner, rows)))
+    let own = rows
+        .iter()
+        .find(|row| row.grant.owner == *owner && row.state == State::Held);
+    Ok(match own {
+        Some(row) => Ok(row.clone()),
+        None => Err(why_not(key, owner, rows)),
+    })
 }
 
 fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
@@ -216,6 +230,7 @@ fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
             None => format!("\"{key}\" is not held: the lease has expired"),
         };
     }
+
     rows.retain(|row| row.state.is_live());
     if rows.is_empty() {
         format!("\"{key}\" is free")

@@ -22,39 +22,23 @@ pub(super) fn question(
 ) -> String {
     let mut lines = Vec::new();
     for row in rows {
+        lines.push(heading(row));
+
         let key = &row.grant.key;
-        let note = note(&row.claimant);
-        let state = match row.state {
-            State::Held | State::Revoked => format!("held for {}", rough(row.held)),
-            State::Expired => "expired".to_owned(),
-            _ => format!("ended, closed for another {}", rough(row.remaining)),
-        };
-        lines.push(format!("\"{key}\" of {}, {state}{note}", Who(row)));
-        let next = waiters.extract_if(.., |waiter| waiter.key == *key).next();
-        let next = successor(key, blocks, next.as_ref());
-        let Claimant { host, command, .. } = &row.claimant;
-        let ttl = rough(row.ttl);
+        let first_waiter = waiters.extract_if(.., |waiter| waiter.key == *key).next();
+        let next = successor(key, blocks, first_waiter.as_ref());
         if must_wait(row, now) {
-            lines.push(match &row.revocation {
-                Some(revocation) => format!("  was already {revocation}"),
-                None => format!("  stops {command} on {host} (SIGTERM, then SIGKILL)"),
-            });
-            // At worst a full TTL, because the holder may renew before the user answers.
-            lines.push(if has_missed_renewal(row) {
-                format!("  frees the key within {ttl}; {next}")
-            } else {
-                format!("  frees the key within {ttl}, usually in seconds; {next}")
-            });
+            lines.extend(effects_of_revoking(row, &next));
         } else {
-            if row.state.is_live() && row.kind == Kind::Acquire {
-                lines.push(format!(
-                    "  does not stop the script on {host} that holds it"
-                ));
-            }
-            lines.push(format!("  frees the key at once; {next}"));
+            lines.extend(effects_of_deleting(row, &next));
         }
-        lines.extend(if now { danger(row) } else { advice(row) });
+
+        let remark = if now { danger(row) } else { advice(row) };
+        if let Some(remark) = remark {
+            lines.push(remark);
+        }
     }
+
     let text: String = lines.iter().map(|line| plain(line) + "\n").collect();
     match rows {
         [row] => format!("{text}Release \"{}\"?", row.grant.key),
@@ -62,11 +46,56 @@ pub(super) fn question(
     }
 }
 
+fn heading(row: &Holder) -> String {
+    let key = &row.grant.key;
+    let note = note(&row.claimant);
+    let state = match row.state {
+        State::Held | State::Revoked => format!("held for {}", rough(row.held)),
+        State::Expired => "expired".to_owned(),
+        _ => format!("ended, closed for another {}", rough(row.remaining)),
+    };
+    format!("\"{key}\" of {}, {state}{note}", Who(row))
+}
+
+fn effects_of_revoking(row: &Holder, next: &str) -> [String; 2] {
+    let Claimant { host, command, .. } = &row.claimant;
+    let on_job = match &row.revocation {
+        Some(revocation) => format!("  was already {revocation}"),
+        None => format!("  stops {command} on {host} (SIGTERM, then SIGKILL)"),
+    };
+
+    // At worst a full TTL, because the holder may renew before the user answers.
+    let ttl = rough(row.ttl);
+    let on_key = if has_missed_renewal(row) {
+        format!("  frees the key within {ttl}; {next}")
+    } else {
+        format!("  frees the key within {ttl}, usually in seconds; {next}")
+    };
+
+    [on_job, on_key]
+}
+
+fn effects_of_deleting(row: &Holder, next: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    if row.state.is_live() && row.kind == Kind::Acquire {
+        let host = &row.claimant.host;
+        lines.push(format!(
+            "  does not stop the script on {host} that holds it"
+        ));
+    }
+    lines.push(format!("  frees the key at once; {next}"));
+    lines
+}
+
 /// Returns the warning against deleting the row of a running job.
 pub(super) fn danger(row: &Holder) -> Option<String> {
+    if !has_job(row) {
+        return None;
+    }
+
     let host = &row.claimant.host;
     let left = rough(row.remaining);
-    has_job(row).then_some(format!(
+    Some(format!(
         "warning: the job on {host} may keep running for up to {left}, at the same time as the \
          next one"
     ))
@@ -79,11 +108,12 @@ fn has_missed_renewal(row: &Holder) -> bool {
 
 /// Suggests `--now` if a holder may be dead.
 pub(super) fn advice(row: &Holder) -> Option<String> {
-    (has_job(row) && has_missed_renewal(row)).then(|| {
-        format!(
-            "{} has not renewed for {}; if it is dead, --now frees the key at once",
-            row.claimant.host,
-            rough(row.silent())
-        )
-    })
+    if !has_job(row) || !has_missed_renewal(row) {
+        return None;
+    }
+    Some(format!(
+        "{} has not renewed for {}; if it is dead, --now frees the key at once",
+        row.claimant.host,
+        rough(row.silent())
+    ))
 }

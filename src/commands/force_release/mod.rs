@@ -33,6 +33,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         let why = "there is no terminal to ask for confirmation: use --yes";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
+
     let mut blocks = Vec::new();
     let mut rows = Vec::new();
     each_row(&mut session, &filter(args.key()), |row| match row.state {
@@ -42,10 +43,14 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         _ => {}
     })?;
     if rows.is_empty() {
-        let hint = args.key().map(|key| did_you_mean(&mut session, key));
-        console.warn(&(nothing_to_release(args, &blocks) + &hint.unwrap_or_default()));
+        let hint = match args.key() {
+            Some(key) => did_you_mean(&mut session, key),
+            None => String::new(),
+        };
+        console.warn(&(nothing_to_release(args, &blocks) + &hint));
         return Ok(Status::NotHeld.into());
     }
+
     if !args.yes {
         let waiters = session.optional(|store| store.waiters(args.key()))?;
         if !output::confirm(&question(&rows, waiters, &blocks, args.now))? {
@@ -53,6 +58,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
             return Ok(Status::Usage.into());
         }
     }
+
     let by = at_host(&config::claimant(&[], None));
     let reason = args.reason.clone();
     let eviction = Eviction {
@@ -90,9 +96,23 @@ struct Eviction<'a> {
     exit: Exit,
 }
 
-/// A holder that was asked to stop, and its deadline, which is set once the row shows as revoked.
-/// The deadline is at most one TTL away, because a revoked lease cannot be renewed.
-type Awaited<'a> = (&'a Holder, Option<Tick>);
+/// A holder that was asked to stop.
+struct Awaited<'a> {
+    /// The row as it was when the command first read it.
+    row: &'a Holder,
+    /// Set once the row shows as revoked. It is at most one TTL away, because a revoked lease
+    /// cannot be renewed.
+    deadline: Option<Tick>,
+}
+
+impl Awaited<'_> {
+    fn time_left(&self) -> Duration {
+        match self.deadline {
+            Some(deadline) => deadline - clock::now(),
+            None => self.row.remaining,
+        }
+    }
+}
 
 impl Eviction<'_> {
     /// Revokes or deletes the rows, and waits until all are gone or the user presses Ctrl-C.
@@ -102,7 +122,10 @@ impl Eviction<'_> {
         for row in rows {
             if must_wait(row, self.args.now) {
                 self.revoke(row)?;
-                stopping.push((row, None));
+                stopping.push(Awaited {
+                    row,
+                    deadline: None,
+                });
                 continue;
             }
             let was_there = self.remove("removed", row)?;
@@ -110,29 +133,40 @@ impl Eviction<'_> {
                 console.warn(&format!("{} has released it in the meantime", Who(row)));
             }
         }
-        for (row, _) in &stopping {
-            if self.args.yes
-                && let Some(advice) = advice(row)
-            {
+
+        if self.args.yes {
+            for advice in stopping.iter().filter_map(|holder| advice(holder.row)) {
                 console.notice(&advice);
             }
         }
+
         let first = &rows[0].grant.key;
         let is_one_key = rows.iter().all(|row| row.grant.key == *first);
-        let key = is_one_key.then_some(first);
+        self.wait_for(stopping, is_one_key.then_some(first))
+    }
+
+    /// Polls `key`, or the whole table if there is none, until the holders have stopped.
+    fn wait_for(
+        &mut self,
+        mut stopping: Vec<Awaited<'_>>,
+        key: Option<&Key>,
+    ) -> Result<Exit, Error> {
         let pause = if key.is_some() { POLL_KEY } else { POLL_TABLE };
         let interrupt = Interrupt::install().ok();
+
         while !stopping.is_empty() {
             self.poll(key, &mut stopping)?;
+
             let who = match &stopping[..] {
                 [] => break,
-                [(row, _)] => row.claimant.host.clone(),
+                [holder] => holder.row.claimant.host.clone(),
                 several => format!("{} holders", several.len()),
             };
-            let left = |(row, end): &Awaited<'_>| end.map_or(row.remaining, |at| at - clock::now());
-            let left = rough(stopping.iter().map(left).max().unwrap_or_default());
+            let longest_wait = stopping.iter().map(Awaited::time_left).max();
+            let left = rough(longest_wait.unwrap_or_default());
             let line = format!("free within {left}, waiting for {who} to notice and stop the job");
             self.progress.update(&line);
+
             let is_interrupted = match &interrupt {
                 Some(interrupt) => interrupt.wait(pause),
                 None => {
@@ -143,7 +177,7 @@ impl Eviction<'_> {
             if is_interrupted {
                 self.progress.clear();
                 let line = format!("the revocation stands: {who} will stop within {left}");
-                console.warn(&line);
+                self.session.console.warn(&line);
                 return Ok(Exit::Signal(Sig::Int.number()));
             }
         }
@@ -161,24 +195,31 @@ impl Eviction<'_> {
 
     /// Reads the rows again, and keeps the holders that have yet to stop.
     fn poll(&mut self, key: Option<&Key>, stopping: &mut Vec<Awaited<'_>>) -> Result<(), Error> {
-        let is_awaited = |row: &Holder| stopping.iter().any(|(own, _)| own.grant == row.grant);
         let mut rows = Vec::new();
-        let keep = |row| rows.extend(Some(row).filter(is_awaited));
-        each_row(&mut self.session, &filter(key), keep)?;
+        each_row(&mut self.session, &filter(key), |row| {
+            if stopping.iter().any(|holder| holder.row.grant == row.grant) {
+                rows.push(row);
+            }
+        })?;
+
         let now = clock::now();
-        for (original, mut deadline) in std::mem::take(stopping) {
+        for mut holder in std::mem::take(stopping) {
+            let original = holder.row;
             let Some(row) = rows.iter().find(|row| row.grant == original.grant) else {
                 self.report("stopped", original);
                 continue;
             };
-            if row.state == State::Revoked {
-                deadline.get_or_insert(now + row.remaining.min(row.ttl));
+
+            if row.state == State::Revoked && holder.deadline.is_none() {
+                holder.deadline = Some(now + row.remaining.min(row.ttl));
             }
-            if must_wait(row, self.args.now) && deadline.is_none_or(|at| now < at) {
+            let has_time_left = holder.deadline.is_none_or(|deadline| now < deadline);
+            if must_wait(row, self.args.now) && has_time_left {
                 self.revoke(row)?;
-                stopping.push((original, deadline));
+                stopping.push(holder);
                 continue;
             }
+
             let was_there = self.remove("expired", original)?;
             if !was_there {
                 // Its holder has released it since the poll.
@@ -192,18 +233,24 @@ impl Eviction<'_> {
     /// this cannot delete a later holder's row.
     fn remove(&mut self, word: &str, row: &Holder) -> Result<bool, Error> {
         self.progress.clear();
-        let revocation = row.revocation.as_ref().unwrap_or(&self.revocation);
-        let entry = |ending, reason| Some(Entry::reported_by_others(row, ending, reason));
+
         let entry = match row.state {
-            State::Held | State::Revoked => entry(Ending::Revoked, Some(revocation.to_string())),
-            State::Expired => entry(Ending::Expired, None),
+            State::Held | State::Revoked => {
+                let revocation = row.revocation.as_ref().unwrap_or(&self.revocation);
+                let reason = Some(revocation.to_string());
+                Some(Entry::reported_by_others(row, Ending::Revoked, reason))
+            }
+            State::Expired => Some(Entry::reported_by_others(row, Ending::Expired, None)),
             // The lease ended earlier, and is already in the history.
             State::Closing | State::Done | State::Blocked => None,
         };
-        let session = &mut self.session;
-        if session.give_back(&row.grant, End::Dropped, entry.as_ref())? == Released::NotHeld {
+        let released = self
+            .session
+            .give_back(&row.grant, End::Dropped, entry.as_ref())?;
+        if released == Released::NotHeld {
             return Ok(false);
         }
+
         self.report(word, row);
         if self.args.now
             && self.args.yes
@@ -218,6 +265,7 @@ impl Eviction<'_> {
     fn report(&mut self, word: &str, row: &Holder) {
         self.progress.clear();
         self.exit = Exit::SUCCESS;
+
         let key = &row.grant.key;
         let console = self.session.console;
         let is_brief = io::stdout().is_terminal() && !console.verbose;
@@ -226,27 +274,35 @@ impl Eviction<'_> {
             (true, false) => format!("{word}: \"{key}\" on {}", row.claimant.host),
             (false, _) => format!("{word}: {}", identify(row)),
         };
-        // Read the waiters before the rows, so that a waiter that gets the key in between is not missed.
-        if is_brief
-            && let Ok(waiters) = self.session.optional(|store| store.waiters(Some(key)))
-            && let Ok(rows) = self.session.rows(key)
-        {
-            let follows =
-                |new: &&Holder| new.state == State::Held && new.grant.slot == row.grant.slot;
-            line += &match rows.iter().find(follows) {
-                Some(new) if has_job(new) => format!("; {} is running it now", new.claimant.host),
-                Some(new) => format!("; {} holds it now", new.claimant.host),
-                // A waiter named in the confirmation prompt may have run its job and exited by now.
-                None if waiters.is_empty() && rows.is_empty() => "; the lock is free".to_owned(),
-                None => format!("; {}", successor(key, &rows, waiters.first())),
-            };
+        if is_brief && let Ok(next) = self.who_is_next(row) {
+            line += &format!("; {next}");
         }
+
         // The lock is free whether or not anybody reads this.
         if let Err(error) = output::print(&(plain(&line) + "\n")) {
             console.warn(&format!(
                 "warning: released, but cannot print the result: {error}"
             ));
         }
+    }
+
+    /// Describes what has become of a freed slot, such as "web-2 is running it now".
+    fn who_is_next(&mut self, freed: &Holder) -> Result<String, Error> {
+        let key = &freed.grant.key;
+        // Read the waiters before the rows, so that a waiter that gets the key in between is not missed.
+        let waiters = self.session.optional(|store| store.waiters(Some(key)))?;
+        let rows = self.session.rows(key)?;
+
+        let new_holder = rows
+            .iter()
+            .find(|row| row.state == State::Held && row.grant.slot == freed.grant.slot);
+        Ok(match new_holder {
+            Some(new) if has_job(new) => format!("{} is running it now", new.claimant.host),
+            Some(new) => format!("{} holds it now", new.claimant.host),
+            // A waiter named in the confirmation prompt may have run its job and exited by now.
+            None if waiters.is_empty() && rows.is_empty() => "the lock is free".to_owned(),
+            None => successor(key, &rows, waiters.first()),
+        })
     }
 }
 
@@ -255,6 +311,7 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
         let host = args.host.as_deref().unwrap_or_default();
         return format!("no lock is held by {host}: nothing to release");
     };
+
     if let [block] = blocks {
         let until = if block.has_no_end() {
             String::new()
@@ -267,6 +324,7 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
             "\"{key}\" is not held but blocked{until}{note}: '{command}' lifts the block"
         );
     }
+
     let state = match (&args.owner, &args.host, args.slot) {
         (Some(_), ..) => "not held by that owner".to_owned(),
         (None, Some(host), _) => format!("not held by {host}"),
