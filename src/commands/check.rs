@@ -18,19 +18,27 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     if let (Some(key), Some(owner)) = (args.key(), &args.owner) {
         return ask(session, args, key, owner);
     }
+
     let (key, owner) = config::surrounding_lease()?;
     if args.store.url.is_some() || args.store.local {
         return ask(session, args, &key, &owner);
     }
+
     let outers = config::outer_leases()?;
-    let outer = outers.iter().find(|outer| outer.owner == owner);
-    let why = match outer.and_then(|outer| outer.place.as_ref()) {
+    let lease_file = outers
+        .iter()
+        .find(|outer| outer.owner == owner)
+        .and_then(|outer| outer.place.as_ref());
+    let why = match lease_file {
         Some(place) => match place.read(&owner) {
             Reading::Held(record, left) => {
                 // An older dblock may have started the job. It recorded only the table, and supported
                 // only MySQL's fence.
-                let from_table = || store::fence(record.table.as_ref()?, &record.grant);
-                let fence = record.fence.or_else(from_table);
+                let fence = match (record.fence, &record.table) {
+                    (Some(fence), _) => Some(fence),
+                    (None, Some(table)) => store::fence(table, &record.grant),
+                    (None, None) => None,
+                };
                 return held(session.console, args, &record.grant, left, fence);
             }
             Reading::Not(cause) => {
@@ -41,6 +49,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
         None => "DBLOCK_HELD does not contain its path".to_owned(),
     };
     let why = format!("cannot read the lease file for \"{key}\": {why}");
+
     // Any warnings about the settings are printed when the store is used.
     let obstacle = match session.sources.settings() {
         Ok(Some(_)) => {
@@ -77,13 +86,15 @@ fn held(
         let why = format!("\"{key}\" has only {} left", rough(left));
         return Ok(not_held(console, &why));
     }
+
     if args.print_sql {
-        let fence = fence.ok_or_else(|| {
+        let Some(fence) = fence else {
             let needs = Feature::Sql.needs_one_of(&store::offers());
-            ConfigError::Usage(format!(
+            let why = format!(
                 "--print-sql {needs}: a transaction can only check a lock on its own server"
-            ))
-        })?;
+            );
+            return Err(ConfigError::Usage(why).into());
+        };
         output::print(&format!("{fence};\n"))?;
     }
     console.info(&format_args!("\"{key}\" is held, {} left", rough(left)));

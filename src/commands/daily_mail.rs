@@ -39,9 +39,13 @@ impl DailyMail {
     /// Returns the mail limit for an unscheduled command, or `None` if a person is watching. The file
     /// is named after the line's store options, because the settings may be broken.
     pub(super) fn of_line(prefix: &str, subject: &dyn Display, session: &Session) -> Option<Self> {
-        let is_mailed = session.console.is_unattended();
+        if !session.console.is_unattended() {
+            return None;
+        }
+
         let subject = format!("{} {subject}", session.sources.choice_of_store());
-        is_mailed.then(|| Self::about(prefix, &config::claimant(&[], None).host, subject))
+        let host = config::claimant(&[], None).host;
+        Some(Self::about(prefix, &host, subject))
     }
 
     /// Returns whether cron has mailed the problem within the last day. `period` is the time between

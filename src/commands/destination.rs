@@ -16,7 +16,10 @@ pub(super) fn screen() -> Option<Screen> {
 /// Returns the text that [`replace`] would replace. Reading a device or a pipe could block.
 pub(super) fn previous_text(path: &Path) -> Option<String> {
     let path = expand_home(path);
-    path.is_file().then(|| fs::read_to_string(path).ok())?
+    if !path.is_file() {
+        return None;
+    }
+    fs::read_to_string(path).ok()
 }
 
 /// Replaces a file atomically. A link stays a link, and a device or a pipe is written to.
@@ -33,16 +36,21 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
 
 /// Writes a temporary file and renames it over `path`.
 pub(super) fn exchange(path: &Path, text: &str) -> io::Result<()> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(format!(".{}.tmp", std::process::id()));
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(format!(".{}.tmp", std::process::id()));
+
     // Never open an existing file: in a shared directory it may be another user's link.
     // It may also be left over from an earlier process with this pid.
-    let mut file = File::create_new(&beside).or_else(|_| {
-        fs::remove_file(&beside)?;
-        File::create_new(&beside)
+    let mut file = File::create_new(&temporary).or_else(|_| {
+        fs::remove_file(&temporary)?;
+        File::create_new(&temporary)
     })?;
-    let done = file
+
+    let result = file
         .write_all(text.as_bytes())
-        .and_then(|()| fs::rename(&beside, path));
-    done.inspect_err(|_| drop(fs::remove_file(&beside)))
+        .and_then(|()| fs::rename(&temporary, path));
+    if result.is_err() {
+        fs::remove_file(&temporary).ok();
+    }
+    result
 }

@@ -22,12 +22,14 @@ pub(super) fn dispatch(invocation: &Invocation, matches: &ArgMatches, sources: S
     }
     let session = Session::new(invocation, sources);
     let console = session.console;
+
     if let Some(warning) = config::invisible_character(invocation) {
         console.warn(&format_args!("warning: {warning}"));
     }
     for advice in config::command_line_lints(invocation, matches) {
         console.advise(&advice);
     }
+
     let exit = execute(invocation, session).unwrap_or_else(|error| failed(&error));
     if exit == Status::Config.into() {
         console.print_withheld_advice();

@@ -21,6 +21,7 @@ pub(super) fn enclosing_lease(
     if candidates.is_empty() {
         return Ok(None);
     }
+
     let held = match settings {
         Some(settings) => held_in_store(&candidates, claim, settings)?,
         // No store is configured, so the command must mean the enclosing job's. Trust the lease files.
@@ -45,6 +46,7 @@ fn held_in_store<'a>(
     let limit = settings.connect_timeout;
     let mut store = settings.endpoint.open(Limits::for_command(limit));
     let rows = retry_until(limit, |_| store.holders(Some(&claim.key)))?;
+
     let held = nesting::surrounding(candidates, claim.slot, &rows);
     Ok(held.map(|(candidate, row)| EnclosingLease {
         candidate,
@@ -57,15 +59,18 @@ fn held_by_lease_file<'a>(
     candidates: &'a [Candidate],
     claim: &Claim,
 ) -> Option<EnclosingLease<'a>> {
-    candidates.iter().find_map(|candidate| {
-        let record = candidate.proof.as_ref().ok()?;
-        let has_claimed_slot = claim.slot.is_none_or(|slot| slot == record.grant.slot);
-        has_claimed_slot.then_some(EnclosingLease {
-            candidate,
-            slots: record.slots,
-            row: None,
-        })
-    })
+    for candidate in candidates {
+        if let Ok(record) = &candidate.proof
+            && claim.slot.is_none_or(|slot| slot == record.grant.slot)
+        {
+            return Some(EnclosingLease {
+                candidate,
+                slots: record.slots,
+                row: None,
+            });
+        }
+    }
+    None
 }
 
 impl EnclosingLease<'_> {
@@ -76,20 +81,22 @@ impl EnclosingLease<'_> {
         reentrant: bool,
     ) -> Result<(LeaseFacts, LeaseFileLocation), Refused> {
         let key = &claim.key;
-        let busy = |why| Refused::busy(claim, why, self.row.as_ref());
         let is_shared = self.slots == SHARED;
         let wants_shared = claim.terms.is_shared();
         if is_shared && !wants_shared {
-            return Err(busy(format!(
+            let why = format!(
                 "\"{key}\" is shared by the enclosing job, so waiting for it would never end"
-            )));
+            );
+            return Err(Refused::busy(claim, why, self.row.as_ref()));
         }
+
         // An exclusive lease also covers a command that only needs a shared one.
         let covers_claim = self.slots == claim.terms.slots || (self.slots == 1 && wants_shared);
         if !covers_claim {
             let usage = format!("held with --slots {} by the enclosing job", self.slots);
             return Err(Refused::slots_differ(claim, &usage));
         }
+
         // A second shared lease would queue behind any waiting writer, which waits for the first
         // lease.
         let endless = if is_shared {
@@ -97,15 +104,14 @@ impl EnclosingLease<'_> {
         } else {
             "so waiting for it would never end"
         };
-        let why = match (&self.candidate.proof, self.candidate.outer.place) {
+        let detail = match (&self.candidate.proof, self.candidate.outer.place) {
             (Ok(record), Some(place)) if reentrant => return Ok((record.clone(), place)),
             (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),
             // Do not suggest `--reentrant` for `acquire`: the script would get no lease of its own.
             _ if claim.kind == Kind::Acquire => endless.to_owned(),
             _ => format!("{endless}; --reentrant runs the command under that lease"),
         };
-        Err(busy(format!(
-            "\"{key}\" is held by the enclosing job, {why}"
-        )))
+        let why = format!("\"{key}\" is held by the enclosing job, {detail}");
+        Err(Refused::busy(claim, why, self.row.as_ref()))
     }
 }

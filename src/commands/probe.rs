@@ -27,8 +27,9 @@ pub(super) fn in_background<T: Send + 'static>(
     call: impl FnOnce(&mut dyn Store) -> T + Send + 'static,
 ) -> io::Result<Receiver<T>> {
     let (sender, receiver) = mpsc::sync_channel(1);
-    let thread = thread::Builder::new().name("probe".into());
-    thread.spawn(move || sender.send(call(&mut *store)).ok())?;
+    thread::Builder::new()
+        .name("probe".into())
+        .spawn(move || sender.send(call(&mut *store)).ok())?;
     Ok(receiver)
 }
 
@@ -62,14 +63,16 @@ impl<'a> BlockerProbe<'a> {
             ProbePhase::Idle => {
                 let since = asking_since?;
                 let endpoint = &self.settings.endpoint;
-                let overdue = endpoint.overdue_at(since, SUSPICIOUS);
-                let overdue = overdue.unwrap_or((since + SUSPICIOUS).max(now + POLL));
-                if now < overdue {
-                    return Some(overdue);
+                let overdue_at = endpoint
+                    .overdue_at(since, SUSPICIOUS)
+                    .unwrap_or((since + SUSPICIOUS).max(now + POLL));
+                if now < overdue_at {
+                    return Some(overdue_at);
                 }
                 if !self.turnstile.try_enter(now) {
                     return Some(now + POLL);
                 }
+
                 let store = endpoint.open(Limits::for_command(self.settings.connect_timeout));
                 match in_background(store, |store| store.blockers().unwrap_or_default()) {
                     Ok(answer) => self.phase = ProbePhase::Asking(answer),
@@ -78,8 +81,9 @@ impl<'a> BlockerProbe<'a> {
             }
             ProbePhase::Asking(answer) => match answer.try_recv() {
                 Err(TryRecvError::Empty) => {}
-                blockers => {
-                    for blocker in blockers.unwrap_or_default() {
+                Err(TryRecvError::Disconnected) => self.finish(),
+                Ok(blockers) => {
+                    for blocker in blockers {
                         console.waiting(&format_args!("dblock's tables are blocked by {blocker}"));
                     }
                     self.finish();
@@ -87,7 +91,11 @@ impl<'a> BlockerProbe<'a> {
             },
             ProbePhase::Done => {}
         }
-        matches!(self.phase, ProbePhase::Asking(_)).then(|| now + POLL)
+
+        match self.phase {
+            ProbePhase::Asking(_) => Some(now + POLL),
+            ProbePhase::Idle | ProbePhase::Done => None,
+        }
     }
 
     fn finish(&mut self) {

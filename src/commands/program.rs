@@ -20,6 +20,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
     panic::set_hook(Box::new(|fault| {
         Console::default().warn(&format_args!("internal error: {fault}"));
     }));
+
     let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
         let args: Vec<OsString> = args.into_iter().collect();
         config::protect(&args);
@@ -34,19 +35,24 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let mut matches = definition.try_get_matches_from_mut(args)?;
     let mut invocation = Invocation::from_arg_matches(&matches)?;
     let sources = Sources::new(invocation.store().unwrap_or(&StoreArgs::default()));
+
+    // After the second parse, a typed option cannot be told from a default of the file.
     let has_own_timeout = matches!(&invocation, Invocation::Run(run) if run.timeout.is_some());
     let has_own_preference = matches!(&invocation, Invocation::Run(run) if run.prefer.is_some());
     let own_options_of_every = match matches.subcommand() {
-        Some(("run", given)) => {
-            let options = cli::OPTIONS_OF_EVERY.into_iter();
-            options.filter(|name| given.contains_id(name)).collect()
-        }
+        Some(("run", given)) => cli::OPTIONS_OF_EVERY
+            .into_iter()
+            .filter(|name| given.contains_id(name))
+            .collect(),
         _ => Vec::new(),
     };
+
     if let Invocation::Run(_) | Invocation::Acquire(_) = invocation {
         // The first parse gives the configuration file and the key, which select the defaults.
-        let with_defaults = |file| config::with_defaults(args, &matches, file, invocation.key());
-        match sources.file().and_then(with_defaults) {
+        let with_defaults = sources
+            .file()
+            .and_then(|file| config::with_defaults(args, &matches, file, invocation.key()));
+        match with_defaults {
             Ok(Some(completed)) => {
                 matches = definition.try_get_matches_from_mut(completed)?;
                 invocation = Invocation::from_arg_matches(&matches)?;
@@ -55,13 +61,15 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
             Err(error) => return Ok(failed(&error.into())),
         }
     }
+
     if let Invocation::Run(run) = &mut invocation {
         run.has_default_timeout = !has_own_timeout;
         run.own_options_of_every = own_options_of_every;
-        if !has_own_preference {
-            run.prefer = config::preferred_hosts().or(run.prefer.take());
+        if !has_own_preference && let Some(hosts) = config::preferred_hosts() {
+            run.prefer = Some(hosts);
         }
         run.check(args)?;
     }
+
     Ok(dispatch(&invocation, &matches, sources))
 }

@@ -44,21 +44,28 @@ pub(super) fn last_grant<'a>(
     rows: impl IntoIterator<Item = &'a Holder>,
     ended: &[Entry],
 ) -> Option<Token> {
-    let held = rows.into_iter().filter(|row| row.kind != Kind::Block);
-    let held = held.map(|row| row.grant.token);
-    held.chain(ended.iter().map(|entry| entry.grant.token))
-        .max()
+    let of_rows = rows
+        .into_iter()
+        .filter(|row| row.kind != Kind::Block)
+        .map(|row| row.grant.token);
+    let of_history = ended.iter().map(|entry| entry.grant.token);
+    of_rows.chain(of_history).max()
 }
 
 /// Returns how far back to read a key's skip counters: at least to the key's last grant, if known.
 /// The result is rounded up to a power of two in hours, so that many keys can share a query.
 pub(super) fn reach_of_skips(rows: &[Holder], ended: &[Entry]) -> Option<Duration> {
     let now = clock::host_time().taken_as_store_time();
-    let held = rows.iter().filter(|row| row.kind != Kind::Block);
-    let held = held.map(|row| (row.grant.token, Some(row.held)));
-    let age = |entry: &Entry| Some(now.since(entry.grant_time()?));
-    let ended = ended.iter().map(|entry| (entry.grant.token, age(entry)));
-    let (_, age) = held.chain(ended).max()?;
+    let of_rows = rows
+        .iter()
+        .filter(|row| row.kind != Kind::Block)
+        .map(|row| (row.grant.token, Some(row.held)));
+    let of_history = ended.iter().map(|entry| {
+        let age = entry.grant_time().map(|granted| now.since(granted));
+        (entry.grant.token, age)
+    });
+    let (_last_token, age) = of_rows.chain(of_history).max()?;
+
     // One more hour allows for a host whose clock is behind.
     let hours = (age?.as_secs() / 3600 + 2).checked_next_power_of_two()?;
     Some(Duration::from_secs(hours.checked_mul(3600)?))
@@ -146,18 +153,22 @@ impl Session {
     fn opened(&mut self) -> Result<&mut OpenStore, Error> {
         let opened = match self.store.take() {
             Some(opened) => opened,
-            None => {
-                let replica_reads = self.replica_reads;
-                let settings = self.settings()?;
-                let mut limits = Limits::for_command(settings.connect_timeout);
-                limits.history = settings.history;
-                OpenStore {
-                    store: settings.open_with(limits, replica_reads),
-                    retry_limit: settings.connect_timeout,
-                }
-            }
+            None => self.open()?,
         };
         Ok(self.store.insert(opened))
+    }
+
+    fn open(&mut self) -> Result<OpenStore, Error> {
+        let replica_reads = self.replica_reads;
+        let settings = self.settings()?;
+        let limits = Limits {
+            history: settings.history,
+            ..Limits::for_command(settings.connect_timeout)
+        };
+        Ok(OpenStore {
+            store: settings.open_with(limits, replica_reads),
+            retry_limit: settings.connect_timeout,
+        })
     }
 
     /// Returns a session that never retries, for callers that poll anyway.
@@ -234,15 +245,18 @@ impl Session {
     /// Returns the schedule state of a key, or of all keys. Only for overdue jobs does this also
     /// read the run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
-        let schedules = self.ask(|store| store.logbooks(key))?;
-        let with_run = |state: ScheduleState| {
-            if !state.job.is_overdue() {
-                return Ok(state);
-            }
-            let rows = self.rows(state.job.key())?;
-            Ok(state.with_holders(&rows))
-        };
-        schedules.into_iter().map(with_run).collect()
+        self.ask(|store| store.logbooks(key))?
+            .into_iter()
+            .map(|state| self.with_run_if_overdue(state))
+            .collect()
+    }
+
+    fn with_run_if_overdue(&mut self, state: ScheduleState) -> Result<ScheduleState, Error> {
+        if !state.job.is_overdue() {
+            return Ok(state);
+        }
+        let rows = self.rows(state.job.key())?;
+        Ok(state.with_holders(&rows))
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.
@@ -262,6 +276,7 @@ impl Session {
         let last = Query::last(key, Ends::All);
         let ended = self.optional(|store| store.history(&last))?;
         let held = self.rows(key)?;
+
         let reach = reach_of_skips(&held, &ended);
         let counters = self.ask(|store| store.skips(&keys, reach, COUNTERS))?;
         Ok(lock::skipped_in_a_row(&counters, last_grant(&held, &ended)))
@@ -281,8 +296,8 @@ impl Session {
 
 /// Returns the key of a command for which clap already requires one.
 pub(super) fn required_key(args: &KeyArgs) -> Result<&Key, Error> {
-    let missing = || ConfigError::Usage("a key is required".to_owned());
-    Ok(args.get().ok_or_else(missing)?)
+    args.get()
+        .ok_or_else(|| ConfigError::Usage("a key is required".to_owned()).into())
 }
 
 fn replica_reads(invocation: &Invocation) -> ReplicaReads {

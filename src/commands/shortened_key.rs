@@ -25,14 +25,18 @@ pub(super) fn warn_if_shortened(key: &Key, settings: &Settings, console: Console
 }
 
 fn running_job_that_begins_with(key: &Key, settings: &Settings) -> Option<Key> {
-    let store = (settings.endpoint).open(Limits::for_command(settings.connect_timeout));
+    let limits = Limits::for_command(settings.connect_timeout);
+    let store = settings.endpoint.open(limits);
     let after = (key.clone(), u16::MAX);
     let answer = in_background(store, move |store| store.page(Some(&after), ROWS)).ok()?;
     let page = answer.recv_timeout(TIME_LIMIT).ok()?.ok()?;
-    let beginning = format!("{key}-");
-    let running = page.rows.into_iter().filter(|row| row.is_running());
-    running.map(|row| row.grant.key).find(|other| {
-        let other = other.as_str();
-        other.starts_with(&beginning) && without_checksum(other) != other
-    })
+
+    let prefix = format!("{key}-");
+    for row in page.rows {
+        let other = row.grant.key.as_str();
+        if row.is_running() && other.starts_with(&prefix) && without_checksum(other) != other {
+            return Some(row.grant.key);
+        }
+    }
+    None
 }

@@ -1,6 +1,7 @@
 //! A small file in which this host remembers something while the store is unavailable.
 
 use std::fs;
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -23,8 +24,9 @@ impl StateFile {
             // Several hosts may share a home directory.
             let place = format!("{host} {} {subject}", geteuid());
             let name = format!("{prefix}-{:08x}", crc32fast::hash(place.as_bytes()));
-            let directories = config::state_directories().into_iter();
-            paths.extend(directories.map(|directory| directory.join(&name)));
+            for directory in config::state_directories() {
+                paths.push(directory.join(&name));
+            }
         }
         Self { paths }
     }
@@ -47,10 +49,21 @@ impl StateFile {
             let files = host.files.iter().filter(|(path, _)| is_named(path));
             files.map(|(_, text)| text.clone()).collect()
         });
-        let directories = config::state_directories().into_iter();
-        let entries = directories.flat_map(fs::read_dir).flatten().flatten();
-        let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
-        named.filter_map(|entry| own_text(&entry.path())).collect()
+
+        let mut texts = Vec::new();
+        for directory in config::state_directories() {
+            let Ok(entries) = fs::read_dir(directory) else {
+                continue;
+            };
+            for entry in entries.flatten() {
+                if entry.file_name().to_string_lossy().starts_with(prefix)
+                    && let Some(text) = own_text(&entry.path())
+                {
+                    texts.push(text);
+                }
+            }
+        }
+        texts
     }
 
     /// Returns whether the line could be written anywhere.
@@ -60,17 +73,16 @@ impl StateFile {
             host.files.insert(self.paths[0].clone(), line.to_owned());
             true
         });
-        let write = |path: &Path| {
-            path.parent().map_or(Ok(()), fs::create_dir_all)?;
-            exchange(path, &format!("{line}\n"))
-        };
-        self.paths.iter().any(|path| {
+
+        for path in &self.paths {
+            if write_line(path, line).is_ok() {
+                return true;
+            }
             // Remove the old copy if the write fails, as on a full disk. It would hide the copy at
             // the next path.
-            write(path)
-                .inspect_err(|_| drop(fs::remove_file(path)))
-                .is_ok()
-        })
+            fs::remove_file(path).ok();
+        }
+        false
     }
 
     pub(super) fn remove(&self) {
@@ -78,10 +90,18 @@ impl StateFile {
         crate::system::simulated::answer!(|host| host
             .files
             .retain(|path, _| !self.paths.contains(path)));
+
         for path in &self.paths {
             fs::remove_file(path).ok();
         }
     }
+}
+
+fn write_line(path: &Path, line: &str) -> io::Result<()> {
+    if let Some(directory) = path.parent() {
+        fs::create_dir_all(directory)?;
+    }
+    exchange(path, &format!("{line}\n"))
 }
 
 /// Reads a file only if this user owns it. In a shared directory, another user's file must not
@@ -89,7 +109,10 @@ impl StateFile {
 fn own_text(path: &Path) -> Option<String> {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.files.get(path).cloned());
-    let facts = fs::symlink_metadata(path).ok()?;
-    let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
-    is_own.then(|| fs::read_to_string(path).ok())?
+
+    let metadata = fs::symlink_metadata(path).ok()?;
+    if !metadata.is_file() || metadata.uid() != geteuid().as_raw() {
+        return None;
+    }
+    fs::read_to_string(path).ok()
 }

@@ -45,6 +45,7 @@ pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> 
         kind: Kind::Acquire,
         claimant: config::claimant(&[], Some("dblock doctor".to_owned())),
     };
+
     let begun_at = clock::now();
     let grant = match store.acquire(&request)? {
         Acquired::Granted(grant) => grant,
@@ -54,10 +55,12 @@ pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> 
         }
     };
     let acquired_at = clock::now();
+
     let renewed = store.renew(&grant, ttl, Revive::Refused);
     let renewed_at = clock::now();
     store.release(&grant, End::Dropped, None)?;
     let released_at = clock::now();
+
     if renewed? != Renewed::Extended {
         return Err(unavailable("a lease that was just granted is missing"));
     }

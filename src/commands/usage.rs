@@ -22,6 +22,7 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
         let help = cli::with_help(cli::command()).try_get_matches_from(args);
         return print_help(&help.err().unwrap_or(error).to_string());
     }
+
     let command = subcommand(args);
     if command.is_none() && error.kind() == ErrorKind::MissingSubcommand {
         output::explain(&cli::first_steps());
@@ -30,6 +31,7 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
     if command == Some("crontab") {
         pass_through(args);
     }
+
     let line = in_one_line(&error, args, command);
     let line = redacted(&masking::without_passwords(&line));
 
@@ -48,63 +50,82 @@ fn print_help(text: &str) -> Exit {
 
 /// Returns the subcommand of a command line, if it names one that exists.
 fn subcommand(args: &[OsString]) -> Option<&str> {
-    let mut words = args.iter().skip(1).filter_map(|word| word.to_str());
-    let name = words.find(|word| !word.starts_with('-'));
-    name.filter(|name| cli::command().find_subcommand(name).is_some())
+    args.iter()
+        .skip(1)
+        .filter_map(|word| word.to_str())
+        .find(|word| !word.starts_with('-'))
+        .filter(|name| cli::command().find_subcommand(name).is_some())
 }
 
 /// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
 fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
-    // Mask each argument separately: clap's quotes around it would be confused with its own quotes.
-    let mask = |text: String, word: &str| match masking::without_passwords(word) {
-        masked if masked == word => text,
-        masked => text.replace(word, &masked),
-    };
-    let words = args.iter().filter_map(|word| word.to_str());
-    let text = words.fold(error.to_string(), mask);
-    let paragraph = text.split("\n\n").next().unwrap_or_default();
-    let words = paragraph.trim_start_matches("error: ").split_whitespace();
-    let mistake = Vec::from_iter(words).join(" ");
+    let message = masked_message(error, args);
+    let paragraph = message.split("\n\n").next().unwrap_or_default();
+    let mut line = paragraph
+        .trim_start_matches("error: ")
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
+
     let tip = cli::advice(error, command.unwrap_or_default()).or_else(|| suggestion(error));
-    let tip = tip.map_or(String::new(), |tip| format!(" ({tip})"));
-    match command {
-        Some(command) => format!("{mistake}{tip}; see 'dblock {command} --help'"),
-        None => format!("{mistake}{tip}; see 'dblock --help'"),
+    if let Some(tip) = tip {
+        line += &format!(" ({tip})");
     }
+
+    match command {
+        Some(command) => format!("{line}; see 'dblock {command} --help'"),
+        None => format!("{line}; see 'dblock --help'"),
+    }
+}
+
+/// Returns clap's message without the passwords in the arguments that it quotes.
+fn masked_message(error: &clap::Error, args: &[OsString]) -> String {
+    let mut message = error.to_string();
+    // Mask each argument separately: clap's quotes around it would be confused with its own quotes.
+    for word in args.iter().filter_map(|word| word.to_str()) {
+        let masked = masking::without_passwords(word);
+        if masked != word {
+            message = message.replace(word, &masked);
+        }
+    }
+    message
 }
 
 /// Returns clap's likeliest guess at what was meant.
 fn suggestion(error: &clap::Error) -> Option<String> {
-    let kinds = [
-        (ContextKind::SuggestedSubcommand, "subcommand"),
-        (ContextKind::SuggestedArg, "argument"),
-        (ContextKind::SuggestedValue, "value"),
-    ];
-    let similar = kinds.into_iter().find_map(|(kind, noun)| {
-        let mut names = match error.get(kind)? {
-            ContextValue::Strings(names) => names.clone(),
-            name => vec![name.to_string()],
-        };
-        if let Some(word) = error.get(ContextKind::InvalidSubcommand) {
-            names.retain(|name| cli::may_be_suggested(name, &word.to_string()));
-        }
-        match &names[..] {
-            [] => None,
-            [name] => Some(format!("a similar {noun} exists: '{name}'")),
-            _ => Some(format!(
-                "some similar {noun}s exist: '{}'",
-                names.join("', '")
-            )),
-        }
-    });
-    similar.or_else(|| match error.get(ContextKind::Suggested)? {
-        // The tip about passing an option as a value would mislead: values are commands to run.
-        ContextValue::StyledStrs(tips) => {
-            let mut tips = tips.iter().map(ToString::to_string);
-            tips.find(|tip| !tip.contains("as a value"))
-        }
-        _ => None,
-    })
+    similar_names(error, ContextKind::SuggestedSubcommand, "subcommand")
+        .or_else(|| similar_names(error, ContextKind::SuggestedArg, "argument"))
+        .or_else(|| similar_names(error, ContextKind::SuggestedValue, "value"))
+        .or_else(|| other_tip(error))
+}
+
+fn similar_names(error: &clap::Error, kind: ContextKind, noun: &str) -> Option<String> {
+    let mut names = match error.get(kind)? {
+        ContextValue::Strings(names) => names.clone(),
+        name => vec![name.to_string()],
+    };
+    if let Some(word) = error.get(ContextKind::InvalidSubcommand) {
+        names.retain(|name| cli::may_be_suggested(name, &word.to_string()));
+    }
+
+    match &names[..] {
+        [] => None,
+        [name] => Some(format!("a similar {noun} exists: '{name}'")),
+        _ => Some(format!(
+            "some similar {noun}s exist: '{}'",
+            names.join("', '")
+        )),
+    }
+}
+
+fn other_tip(error: &clap::Error) -> Option<String> {
+    let ContextValue::StyledStrs(tips) = error.get(ContextKind::Suggested)? else {
+        return None;
+    };
+    // The tip about passing an option as a value would mislead: values are commands to run.
+    tips.iter()
+        .map(ToString::to_string)
+        .find(|tip| !tip.contains("as a value"))
 }
 
 /// Masks the text between `://` and `@`: clap quotes unexpected arguments, and a misplaced
