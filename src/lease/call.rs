@@ -105,12 +105,9 @@ impl Call {
             Self::CheckIn(call) => Reply::CheckedIn(check_in(store, &call)),
             Self::CheckMark(check) => Reply::MarkChecked(check_mark_before_run(store, &check)),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
-            Self::Peek(grant, deadline) => {
-                let is_intact = |row: &Holder| row.grant == grant && row.revocation.is_none();
-                let rows = store.peek(&grant.key, deadline);
-                let seems_lost = rows.is_some_and(|rows| !rows.iter().any(is_intact));
-                Reply::Peeked { seems_lost }
-            }
+            Self::Peek(grant, deadline) => Reply::Peeked {
+                seems_lost: seems_lost(store, &grant, deadline),
+            },
             Self::Release(grant, End::Dropped, entry) => {
                 Reply::Released(release(store, &grant, End::Dropped, entry.as_deref()))
             }
@@ -142,14 +139,28 @@ impl Call {
     }
 }
 
+/// Peeks at a lease's row, and returns whether it is revoked or gone. Returns `false` if the row
+/// could not be read.
+fn seems_lost(store: &mut dyn Store, grant: &Grant, deadline: Tick) -> bool {
+    let Some(rows) = store.peek(&grant.key, deadline) else {
+        return false;
+    };
+    let is_intact = rows
+        .iter()
+        .any(|row| row.grant == *grant && row.revocation.is_none());
+    !is_intact
+}
+
 /// Records a start. If it begins a run, the replicas have to confirm that, or `--at-most-once` could
 /// start the job again after a failover.
 fn check_in(store: &mut dyn Store, call: &CheckIn) -> Result<Box<ScheduleState>> {
     let state = store.check_in(call)?;
 
     let has_lease = matches!(call.stage, Stage::Granted(_));
-    let answer = state.answer.as_ref();
-    let is_skipped = answer.is_some_and(|answer| answer.skip_reason.is_some());
+    let is_skipped = state
+        .answer
+        .as_ref()
+        .is_some_and(|answer| answer.skip_reason.is_some());
     if has_lease && !is_skipped {
         store.await_replicas()?;
     }
@@ -196,6 +207,7 @@ fn finish_scheduled(
     if store.release_with_records(entry, end, Some(context), &note)? {
         return Ok(Released::Released);
     }
+
     let mut noted = store.note_run(entry, start);
     if let Err(StoreError::Denied(_)) = noted {
         // If the login was refused, the release might log in successfully a moment later, and the
@@ -203,6 +215,7 @@ fn finish_scheduled(
         store.holders(Some(&entry.grant.key))?;
         noted = store.note_run(entry, start);
     }
+
     match noted {
         // The next holder must find the run's record, unless the record can never be written.
         Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
@@ -219,6 +232,7 @@ fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
         setter: Some(entry.claimant.clone()),
     };
     let end = End::Finished { succeeded: true };
+
     let note = |rows: &mut Rows, now| {
         check.apply(rows, now);
         schedule::note_unscheduled(rows, entry, now);
@@ -226,6 +240,7 @@ fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
     if store.release_with_records(entry, end, None, &note)? {
         return Ok(Released::Released);
     }
+
     check_mark(store, &check)?;
     release(store, &entry.grant, end, Some(entry))
 }

@@ -46,6 +46,10 @@ impl Incoming {
             _ => None,
         }
     }
+
+    fn is_store_gone(&self) -> bool {
+        matches!(self.reply(), Some(Reply::Gone))
+    }
 }
 
 /// Creates a non-blocking eventfd for wake-ups.
@@ -78,18 +82,13 @@ impl Events {
         let (sender, answers) = mpsc::channel();
         let waker = Arc::new(waker()?);
         let timer = Timer::new()?;
-        let store = Some(StoreThread::start(
-            store,
-            connects,
-            sender,
-            Arc::clone(&waker),
-        )?);
+        let thread = StoreThread::start(store, connects, sender, Arc::clone(&waker))?;
         Ok(Self {
             relay: None,
             answers,
             waker,
             timer,
-            store,
+            store: Some(thread),
         })
     }
 
@@ -123,7 +122,9 @@ impl Events {
     /// Ends the use of the store before the process exits, and waits briefly if its thread has
     /// work left. Signals keep arriving.
     pub(crate) fn dismiss_store(&mut self) {
-        if self.store.take_if(|store| store.is_done()).is_none() {
+        if self.store.as_ref().is_some_and(StoreThread::is_done) {
+            self.store = None;
+        } else {
             self.dismiss_store_within(DISCONNECT_TIMEOUT);
         }
     }
@@ -131,14 +132,14 @@ impl Events {
     /// Closes the store, and waits up to `limit` for its thread. Returns the events received
     /// meanwhile.
     pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
-        let mut happened = Vec::new();
         if self.store.take().is_none() {
-            return happened;
+            return Vec::new();
         }
-        let limit = clock::now() + limit;
-        let gone = |incoming: &Incoming| matches!(incoming.reply(), Some(Reply::Gone));
-        while clock::now() < limit && !happened.iter().any(gone) {
-            match self.wait(Some(limit), None) {
+
+        let deadline = clock::now() + limit;
+        let mut happened = Vec::new();
+        while clock::now() < deadline && !happened.iter().any(Incoming::is_store_gone) {
+            match self.wait(Some(deadline), None) {
                 Ok(more) => happened.extend(more),
                 Err(_) => break,
             }
@@ -148,12 +149,10 @@ impl Events {
 
     /// Returns the signals that have arrived, without waiting.
     pub(crate) fn pending_signals(&mut self) -> Vec<Incoming> {
-        let signals = self.relay.as_mut().map(Relay::pending);
-        signals
-            .into_iter()
-            .flatten()
-            .map(Incoming::Signal)
-            .collect()
+        match &mut self.relay {
+            Some(relay) => relay.pending().into_iter().map(Incoming::Signal).collect(),
+            None => Vec::new(),
+        }
     }
 
     /// Waits for an event, at the latest until `moment`. Returns all events, in this order:
@@ -172,12 +171,14 @@ impl Events {
         moment: Option<Tick>,
         watched: Option<BorrowedFd<'_>>,
     ) -> io::Result<Vec<Answer>> {
-        let happened = self.wait(moment, watched)?;
-        let answers = happened.into_iter().filter_map(|incoming| match incoming {
-            Incoming::Answer(answer) => Some(answer),
-            Incoming::Signal(_) | Incoming::Readable | Incoming::Timer => None,
-        });
-        Ok(answers.collect())
+        let mut answers = Vec::new();
+        for incoming in self.wait(moment, watched)? {
+            match incoming {
+                Incoming::Answer(answer) => answers.push(answer),
+                Incoming::Signal(_) | Incoming::Readable | Incoming::Timer => {}
+            }
+        }
+        Ok(answers)
     }
 
     /// Like [`Events::wait`], but also returns when `wake_socket` is woken, possibly with no events.
@@ -189,33 +190,65 @@ impl Events {
     ) -> io::Result<Vec<Incoming>> {
         self.timer.set(moment)?;
         loop {
-            let mut fds = vec![self.waker.as_fd(), self.timer.as_fd()];
-            fds.extend(wake_socket.map(AsFd::as_fd));
-            fds.extend(self.relay.as_ref().map(AsFd::as_fd));
-            fds.extend(watched);
-            let mut fds = Vec::from_iter(fds.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)));
-            match poll(&mut fds, PollTimeout::NONE) {
-                Ok(_) | Err(Errno::EINTR) => {}
-                Err(error) => return Err(error.into()),
-            }
-            let expired = fds[1].any() == Some(true);
-            let called = wake_socket.is_some() && fds[2].any() == Some(true);
-            let readable = watched.is_some() && fds.last().and_then(PollFd::any) == Some(true);
+            let ready = self.poll(watched, wake_socket)?;
+
             let mut happened = self.pending_signals();
-            if readable {
+            if ready.watched {
                 happened.push(Incoming::Readable);
             }
+
             // Reset the waker before reading the channel, so that an answer sent in between causes
             // another wake-up.
             self.waker.read().ok();
             happened.extend(self.answers.try_iter().map(Incoming::Answer));
-            if expired {
+
+            if ready.timer {
                 self.timer.set(None)?;
                 happened.push(Incoming::Timer);
             }
-            if called || !happened.is_empty() {
+
+            if ready.wake_socket || !happened.is_empty() {
                 return Ok(happened);
             }
         }
     }
+
+    /// Blocks until a descriptor is ready, or a signal interrupts the wait.
+    fn poll(
+        &self,
+        watched: Option<BorrowedFd<'_>>,
+        wake_socket: Option<&WakeSocket>,
+    ) -> io::Result<Ready> {
+        let mut fds = vec![
+            PollFd::new(self.waker.as_fd(), PollFlags::POLLIN),
+            PollFd::new(self.timer.as_fd(), PollFlags::POLLIN),
+        ];
+        if let Some(socket) = wake_socket {
+            fds.push(PollFd::new(socket.as_fd(), PollFlags::POLLIN));
+        }
+        if let Some(relay) = &self.relay {
+            fds.push(PollFd::new(relay.as_fd(), PollFlags::POLLIN));
+        }
+        if let Some(watched) = watched {
+            fds.push(PollFd::new(watched, PollFlags::POLLIN));
+        }
+
+        match poll(&mut fds, PollTimeout::NONE) {
+            Ok(_) | Err(Errno::EINTR) => {}
+            Err(error) => return Err(error.into()),
+        }
+
+        Ok(Ready {
+            timer: fds[1].any() == Some(true),
+            wake_socket: wake_socket.is_some() && fds[2].any() == Some(true),
+            watched: watched.is_some() && fds.last().and_then(PollFd::any) == Some(true),
+        })
+    }
+}
+
+/// Which descriptors a poll has found ready. Signals and answers are read after every poll.
+struct Ready {
+    timer: bool,
+    wake_socket: bool,
+    watched: bool,
 }

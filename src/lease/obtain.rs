@@ -15,7 +15,7 @@ use crate::lease::acquire::{
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming, waker};
 use crate::lease::turns::Turns;
-use crate::lock::Grant;
+use crate::lock::{Grant, Key};
 use crate::schedule::{Remarks, ScheduledStart};
 use crate::store::{End, StoreError};
 use crate::system::clock::{self, Tick};
@@ -108,10 +108,10 @@ impl AcquireObserver for Option<&CancelHandle> {
     }
 
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
-        // Any terminating signal would do. It is reported only once.
         if !matches!(incoming, Incoming::Readable) {
             return None;
         }
+        // The handle stays readable, so stop watching it. Any terminating signal would do.
         *self = None;
         Some(Sig::Term)
     }
@@ -147,9 +147,10 @@ pub(crate) fn obtain_in_turns(
     observer: &mut impl AcquireObserver,
 ) -> io::Result<Obtained> {
     let key = wanted.key.clone();
-    let started = turns
-        .as_ref()
-        .map_or_else(clock::now, |turns| turns.started);
+    let started = match &turns {
+        Some(turns) => turns.started,
+        None => clock::now(),
+    };
     if let Some(start) = &wanted.scheduled_start
         && let Some(turns) = &mut turns
         && let Some(sig) = turns.take(start, events, |incoming| observer.ends(incoming))?
@@ -160,35 +161,24 @@ pub(crate) fn obtain_in_turns(
             remarks: Remarks::default(),
         });
     }
+
     let rng = AcquireRng::from_system();
     let (mut machine, first) = Acquisition::begin_late(wanted, rng, started, clock::now());
     if observer.needs_place_at_once() {
         machine.learn_place_first();
     }
+
     let mut steps = vec![first];
     let mut wake_socket: Option<WakeSocket> = None;
-    let answer = 'attempt: loop {
-        for step in steps {
-            match step {
-                Step::Ask(call) => {
-                    if let Some(turns) = &mut turns {
-                        turns.note_call(&call);
-                    }
-                    events.ask(call);
-                }
-                Step::Cancel => events.cancel_call(),
-                Step::Wait => {}
-                Step::Granted(mut granted) => {
-                    // The work under the lock does not wait for this call.
-                    events.forget(&key, Vec::from_iter(granted.waiter.take()));
-                    break 'attempt Ok(granted);
-                }
-                Step::End(refusal) => break 'attempt Err(refusal),
-            }
+    let answer = loop {
+        if let Some(answer) = carry_out(steps, &key, turns.as_deref_mut(), events) {
+            break answer;
         }
-        let turn_ends_at = turns
-            .as_mut()
-            .and_then(|turns| turns.end_if_idle(machine.is_pausing()));
+
+        let turn_ends_at = match &mut turns {
+            Some(turns) => turns.end_if_idle(machine.is_pausing()),
+            None => None,
+        };
         let show_at = observer.show(&machine);
         if let Some((error, length)) = machine.outage(clock::now())
             && let Some(sig) = observer.on_outage(error, length, events)
@@ -196,27 +186,18 @@ pub(crate) fn obtain_in_turns(
             steps = machine.handle_all(vec![AcquireEvent::Signal(sig)], clock::now());
             continue;
         }
+
         let until = [machine.wake_at(), show_at, turn_ends_at]
             .into_iter()
             .flatten()
             .min();
-        // If the wake socket cannot be created, the pause simply runs to its end.
-        wake_socket = machine
-            .far_waiter()
-            .and_then(|id| wake_socket.or_else(|| WakeSocket::new(&id.to_string()).ok()));
+        update_wake_socket(&mut wake_socket, &machine);
         let incoming = events.wait_or_wake(until, observer.waker(), wake_socket.as_ref())?;
         if wake_socket.as_ref().is_some_and(WakeSocket::was_woken) {
             machine.move_up(clock::now());
         }
-        let event = |incoming| match (observer.ends(&incoming), incoming) {
-            (Some(sig), _) => Some(AcquireEvent::Signal(sig)),
-            (None, Incoming::Answer(answer)) => {
-                Some(AcquireEvent::Answer(answer.sent, answer.reply))
-            }
-            (None, Incoming::Timer) => Some(AcquireEvent::Timer),
-            (None, Incoming::Signal(_) | Incoming::Readable) => None,
-        };
-        let mut batch = Vec::from_iter(incoming.into_iter().filter_map(event));
+
+        let mut batch = to_acquire_events(incoming, observer);
         if let Some(turns) = &mut turns
             && let Some(start) = machine.needs_turn_before(&batch, clock::now())
             && let Some(sig) = turns.take(start, events, |incoming| observer.ends(incoming))?
@@ -225,6 +206,7 @@ pub(crate) fn obtain_in_turns(
         }
         steps = machine.handle_all(batch, clock::now());
     };
+
     Ok(Obtained {
         answer,
         scheduled_start: machine.scheduled_start().cloned(),
@@ -232,18 +214,85 @@ pub(crate) fn obtain_in_turns(
     })
 }
 
+/// Carries out the machine's steps. Returns the grant or the refusal if a step ends the attempt.
+fn carry_out(
+    steps: Vec<Step>,
+    key: &Key,
+    mut turns: Option<&mut Turns>,
+    events: &mut Events,
+) -> Option<Result<Granted, Refusal>> {
+    for step in steps {
+        match step {
+            Step::Ask(call) => {
+                if let Some(turns) = &mut turns {
+                    turns.note_call(&call);
+                }
+                events.ask(call);
+            }
+            Step::Cancel => events.cancel_call(),
+            Step::Wait => {}
+            Step::Granted(mut granted) => {
+                if let Some(waiter) = granted.waiter.take() {
+                    // The work under the lock does not wait for this call.
+                    events.forget(key, vec![waiter]);
+                }
+                return Some(Ok(granted));
+            }
+            Step::End(refusal) => return Some(Err(refusal)),
+        }
+    }
+    None
+}
+
+/// Keeps a wake socket open only while the waiter is too far back for the store to wake it.
+fn update_wake_socket(socket: &mut Option<WakeSocket>, machine: &Acquisition) {
+    let Some(id) = machine.far_waiter() else {
+        *socket = None;
+        return;
+    };
+    if socket.is_none() {
+        // If the socket cannot be created, the pause simply runs to its end.
+        *socket = WakeSocket::new(&id.to_string()).ok();
+    }
+}
+
+/// Translates what has happened into the machine's events. The observer sees each one first, and
+/// decides whether it ends the attempt.
+fn to_acquire_events(
+    happened: Vec<Incoming>,
+    observer: &mut impl AcquireObserver,
+) -> Vec<AcquireEvent> {
+    let mut batch = Vec::new();
+    for incoming in happened {
+        if let Some(sig) = observer.ends(&incoming) {
+            batch.push(AcquireEvent::Signal(sig));
+            continue;
+        }
+        match incoming {
+            Incoming::Answer(answer) => batch.push(AcquireEvent::Answer(answer.sent, answer.reply)),
+            Incoming::Timer => batch.push(AcquireEvent::Timer),
+            Incoming::Signal(_) | Incoming::Readable => {}
+        }
+    }
+    batch
+}
+
 /// The delay before retrying a release.
 const RELEASE_RETRY: Duration = Duration::from_millis(50);
 
 /// Releases an unused lease within `limit`, and returns whether that succeeded.
 pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Duration) -> bool {
-    let limit = clock::now() + limit;
+    let deadline = clock::now() + limit;
+    // `None` while a release is in flight.
     let mut ask_at = Some(clock::now());
-    while clock::now() < limit {
-        if ask_at.take_if(|moment| clock::now() >= *moment).is_some() {
+
+    while clock::now() < deadline {
+        if ask_at.is_some_and(|moment| clock::now() >= moment) {
+            ask_at = None;
             events.ask(Call::Release(grant.clone(), End::Dropped, None));
         }
-        let Ok(happened) = events.wait(Some(ask_at.unwrap_or(limit)), None) else {
+
+        let Ok(happened) = events.wait(Some(ask_at.unwrap_or(deadline)), None) else {
             return false;
         };
         for reply in happened.iter().filter_map(Incoming::reply) {

@@ -67,7 +67,11 @@ impl Renewer {
                     calls.push(Call::Release(grant, end, self.entry(lease, now)));
                 }
                 StoreRequest::ForgetRefusals => calls.push(Call::ForgetRefusals),
-                StoreRequest::Record => calls.extend(self.record_end(lease, now)),
+                StoreRequest::Record => {
+                    if let Some(call) = self.record_end(lease, now) {
+                        calls.push(call);
+                    }
+                }
             }
         }
         calls

@@ -48,6 +48,7 @@ impl StoreThread {
             pending: Arc::clone(&pending),
             needs_disconnect: store.needs_disconnect(),
         };
+
         thread::Builder::new().name("store".into()).spawn(move || {
             let answers = AnswerSender { sender, waker };
             if connects == Connect::AtOnce {
@@ -66,8 +67,10 @@ impl StoreThread {
     /// Asks the server to abort the current call, if a thread can be started for that.
     pub(super) fn cancel(&mut self) {
         if let Some(canceller) = self.canceller.take() {
-            let thread = thread::Builder::new().name("canceller".into());
-            thread.spawn(move || canceller.cancel()).ok();
+            thread::Builder::new()
+                .name("canceller".into())
+                .spawn(move || canceller.cancel())
+                .ok();
         }
     }
 
@@ -84,25 +87,30 @@ fn work(
     pending: &AtomicUsize,
     answers: &AnswerSender,
 ) {
-    loop {
-        let call = match calls.recv_timeout(REST_AFTER) {
-            Err(mpsc::RecvTimeoutError::Timeout) => {
-                store.rest();
-                calls.recv().ok()
-            }
-            call => call.ok(),
-        };
-        let Some(call) = call else { return };
+    while let Some(call) = next_call(&mut *store, calls) {
         let sent = clock::now();
         let reply = call.make(&mut *store);
         pending.fetch_sub(1, SeqCst);
-        let connected = store.take_connected();
+
         answers.send(Answer {
             sent,
-            connected,
+            connected: store.take_connected(),
             is_history_full: store.has_found_history_full(),
             reply,
         });
+    }
+}
+
+/// Waits for the next call, and lets the store rest if none comes soon. Returns `None` once the
+/// handle is dropped and no call is left.
+fn next_call(store: &mut dyn Store, calls: &mpsc::Receiver<Call>) -> Option<Call> {
+    match calls.recv_timeout(REST_AFTER) {
+        Ok(call) => Some(call),
+        Err(mpsc::RecvTimeoutError::Timeout) => {
+            store.rest();
+            calls.recv().ok()
+        }
+        Err(mpsc::RecvTimeoutError::Disconnected) => None,
     }
 }
 

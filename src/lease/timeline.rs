@@ -75,6 +75,7 @@ impl Timeline {
     pub(crate) fn new(ttl: Ttl, kill_after: Option<Duration>) -> Result<Self, GraceError> {
         let Self { ttl, grace, margin } = Self::usual(ttl);
         let grace = kill_after.unwrap_or(grace);
+
         let most = ttl / 2 - margin;
         if grace > most {
             return Err(GraceError {
@@ -111,24 +112,29 @@ impl Timeline {
     /// than a third of the TTL, or jobs that started together would renew together
     /// forever. The jitter comes from the last digits of `sent`.
     pub(crate) fn renew_at(&self, sent: Tick) -> Tick {
-        const MILLI: u32 = 1_000_000;
-        let rng = sent.since_boot().subsec_nanos() % MILLI;
-        let third = self.ttl / 3;
-        sent + (third - (third / 10).mul_f64(f64::from(rng) / f64::from(MILLI)))
+        const NANOS_PER_MILLI: u32 = 1_000_000;
+        let last_digits = sent.since_boot().subsec_nanos() % NANOS_PER_MILLI;
+        let fraction = f64::from(last_digits) / f64::from(NANOS_PER_MILLI);
+
+        let interval = self.ttl / 3;
+        let jitter = (interval / 10).mul_f64(fraction);
+        sent + (interval - jitter)
     }
 
     /// Returns when to read the row for a revocation, if it was last seen at `seen`. Returns `None`
     /// if a renewal comes soon enough: the TTL is short, or the next renewal is near.
     pub(crate) fn peek_at(&self, seen: Tick, renew_at: Tick) -> Option<Tick> {
-        let moment = seen + Self::PEEK_INTERVAL;
-        let is_needed =
-            self.ttl > Self::TTL_WITHOUT_PEEKS && renew_at - moment >= Self::PEEK_TIME_MIN;
-        is_needed.then_some(moment)
+        let peek_at = seen + Self::PEEK_INTERVAL;
+        if self.ttl <= Self::TTL_WITHOUT_PEEKS || renew_at - peek_at < Self::PEEK_TIME_MIN {
+            return None;
+        }
+        Some(peek_at)
     }
 
     /// Returns when a peek times out, so that the store is free for the renewal.
     pub(crate) fn peek_deadline(&self, renew_at: Tick, now: Tick) -> Tick {
-        now + self.call_limit().min((renew_at - now) * 3 / 4)
+        let until_renewal = renew_at - now;
+        now + self.call_limit().min(until_renewal * 3 / 4)
     }
 
     /// Returns the pause between attempts to renew after one has failed:

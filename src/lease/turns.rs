@@ -80,12 +80,14 @@ impl Turns {
                 return Ok(Some(sig));
             }
         }
+
         // The wait for a turn and the other hosts' head start must together leave time for the
         // calls.
         let slack = start
             .slack()
             .saturating_sub(start.head_start_of_others() / 2);
         let give_up = clock::now() + WAIT_MAX.min(slack);
+
         while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {
             let until = give_up.min(clock::now() + LOOK_AGAIN);
             let happened = events.wait(Some(until), self.turnstile.waker())?;
@@ -111,7 +113,9 @@ impl Turns {
         if is_pausing || self.ends_at.is_some_and(|end| end <= clock::now()) {
             self.end();
         }
-        self.has_called &= !is_pausing;
+        if is_pausing {
+            self.has_called = false;
+        }
         self.ends_at
     }
 
@@ -139,12 +143,14 @@ fn fetch(
     let (done, running) = io::pipe()?;
     let command = command.clone();
     // Without a thread the pipe is closed at once, and the login runs the command.
-    let thread = thread::Builder::new().name("password".into());
-    let fetch = move || {
-        command.fetch();
-        drop(running);
-    };
-    thread.spawn(fetch).ok();
+    thread::Builder::new()
+        .name("password".into())
+        .spawn(move || {
+            command.fetch();
+            drop(running);
+        })
+        .ok();
+
     loop {
         let happened = events.wait(None, Some(done.as_fd()))?;
         if let Some(sig) = happened.iter().find_map(&mut ends) {

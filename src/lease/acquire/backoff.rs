@@ -51,8 +51,9 @@ pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
         Turn::Far => {
             let ahead = waited.place.map_or(0, |place| place.ahead);
             let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
-            let whole = PAUSE_PER_PLACE.saturating_mul(ahead);
-            whole.clamp(PAUSE_FAR.0, PAUSE_FAR.1)
+            PAUSE_PER_PLACE
+                .saturating_mul(ahead)
+                .clamp(PAUSE_FAR.0, PAUSE_FAR.1)
         }
     }
 }

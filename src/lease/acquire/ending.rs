@@ -51,6 +51,7 @@ impl Acquisition {
             WaitLimit::Forever if self.contact.has_responded() => return None,
             _ => contact_ends,
         };
+
         Some(match self.key.settled_at() {
             Some(settled_at) => end.max(settled_at + first_contact),
             None => end,
@@ -64,6 +65,7 @@ impl Acquisition {
             WaitLimit::For(length) => self.started + length,
             WaitLimit::Forever => return None,
         };
+
         Some(match self.key.settled_at() {
             Some(settled_at) if self.settling().is_some() => end.max(settled_at),
             _ => end,
@@ -84,6 +86,7 @@ impl Acquisition {
             self.contact.failed_after_cancel(error);
             return self.give_up(now);
         }
+
         match error {
             StoreError::Transient(_) => self.contact.responded(),
             StoreError::Denied(_) => self.contact.refused(now),
@@ -95,11 +98,13 @@ impl Acquisition {
         if self.is_fatal(&error) || is_too_late {
             return self.end(Refusal::Failed(error), now);
         }
+
         self.stray_rows.forget_oldest();
         self.retries.reset_count();
         let is_refused_login =
             matches!(error, StoreError::Denied(_)) && !error.is_failed_password_command();
         let mut failures = self.contact.failed(error, now);
+
         if is_refused_login {
             // Each attempt reads the password again, but the store does not resend a refused
             // password to the server.
@@ -161,17 +166,21 @@ impl Acquisition {
         if was_never_writable && self.wanted.scheduled_start.is_none() {
             return Some(self.started + self.wanted.contact);
         }
-        if let (StoreError::Denied(_), Some(since)) = (error, self.contact.refused_since()) {
+
+        if matches!(error, StoreError::Denied(_))
+            && let Some(since) = self.contact.refused_since()
+        {
             let end = since + REFUSAL_PATIENCE;
             return Some(self.deadline().map_or(end, |deadline| deadline.min(end)));
         }
+
         self.deadline()
     }
 
     /// Backs off before the next attempt.
     pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
-        let pause = backoff::after_failures(times, self.wanted.wait_limit);
-        let pause = self.rng.jitter(pause);
+        let interval = backoff::after_failures(times, self.wanted.wait_limit);
+        let pause = self.rng.jitter(interval);
         self.contact.note_pause(pause);
         self.activity = Activity::Pausing {
             until: now + pause,
@@ -189,19 +198,24 @@ impl Acquisition {
         if let Some(AbortReason::Signal(sig)) = self.aborted {
             return Refusal::Interrupted(sig);
         }
-        Refusal::Failed(self.contact.take_last_error().unwrap_or_else(|| {
-            StoreError::Unreachable(format!(
-                "no answer from the database within {}; if it is slow to wake up, raise \
-                 --connect-timeout",
-                humantime::format_duration(self.wanted.contact)
-            ))
-        }))
+        if let Some(error) = self.contact.take_last_error() {
+            return Refusal::Failed(error);
+        }
+
+        Refusal::Failed(StoreError::Unreachable(format!(
+            "no answer from the database within {}; if it is slow to wake up, raise \
+             --connect-timeout",
+            humantime::format_duration(self.wanted.contact)
+        )))
     }
 
     /// Gives up, after removing any rows left by earlier attempts.
     pub(super) fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
         let mut owners = self.stray_rows.take_own();
-        owners.extend(self.queue.leave());
+        if let Some(waiter) = self.queue.leave() {
+            owners.push(waiter);
+        }
+
         if owners.is_empty() {
             return Step::End(refusal);
         }
@@ -244,6 +258,7 @@ impl Acquisition {
             self.activity = Activity::CleaningUp(cleanup);
             return Step::Ask(call);
         }
+
         match *cleanup.call {
             // The other stray rows come next.
             Call::Release(..) => self.end(cleanup.refusal, now),

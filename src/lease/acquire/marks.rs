@@ -22,11 +22,14 @@ impl Acquisition {
     pub(super) fn check_mark(&mut self, condition: Condition, stage: Stage, now: Tick) -> Step {
         // The number of `--order` is recorded when the job starts, the success of `--once` only
         // when it ends.
-        let starts = matches!((condition, stage), (Condition::Order(_), Stage::Granted(_)));
+        let setter = match (condition, stage) {
+            (Condition::Order(_), Stage::Granted(_)) => Some(self.wanted.claimant.clone()),
+            _ => None,
+        };
         let check = MarkCheck {
             key: self.wanted.key.clone(),
             condition,
-            setter: starts.then(|| self.wanted.claimant.clone()),
+            setter,
         };
         self.ask(Call::CheckMark(Box::new(check)), now)
     }
@@ -35,12 +38,14 @@ impl Acquisition {
         if self.aborted.is_some() {
             return self.give_up(now);
         }
+
         let pending = self.check_ins.take_pending();
         // A store that refuses every attempt may still answer the reads between them.
         if !matches!(pending, Some(Pending::Attempt(_))) {
             self.contact.succeeded();
         }
         self.check_ins.allow_attempts();
+
         match (pending, mark) {
             (Some(Pending::Grant(grant, sent)), mark) => {
                 self.use_grant_unless(mark.map(Refusal::Marked), grant, sent, now)

@@ -168,6 +168,7 @@ impl Acquisition {
             check_ins: CheckIns::new(wanted.may_be_served()),
             wanted,
         };
+
         let step = machine.start_over(now);
         (machine, step)
     }
@@ -241,8 +242,10 @@ impl Acquisition {
                 }
                 AcquireEvent::Timer => self.timer(now),
             };
+
+            let is_final = matches!(step, Step::Granted(_) | Step::End(_));
             steps.push(step);
-            if let Some(Step::Granted(_) | Step::End(_)) = steps.last() {
+            if is_final {
                 break;
             }
         }
@@ -270,14 +273,16 @@ impl Acquisition {
                 return self.cleanup_answered(cleanup, &reply, now);
             }
         };
-        if let (Purpose::Intent, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_))) =
-            (&purpose, &reply)
+
+        if matches!(purpose, Purpose::Intent)
+            && matches!(reply, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_)))
         {
             return self.intent_declared(now);
         }
         if let Reply::Acquired(_) | Reply::Looked(_) = reply {
             self.key.note_read(sent);
         }
+
         match reply {
             Reply::Acquired(Ok(answer)) => self.attempt_answered(answer, sent, now),
             Reply::Acquired(Err(error)) => self.attempt_failed(purpose, error, now),
@@ -356,6 +361,7 @@ impl Acquisition {
             self.stray_rows.add_own(grant.owner);
             return self.acquire(Some(grant.slot), now);
         }
+
         Step::Granted(Granted {
             grant,
             sent,
@@ -368,20 +374,20 @@ impl Acquisition {
         if self.wake_at().is_none_or(|moment| now < moment) {
             return Step::Wait;
         }
+
         match &mut self.activity {
             Activity::Pausing { then, .. } => match *then {
                 NextCall::Look => self.look(now),
                 NextCall::Queue => self.wait_in_queue(now),
                 NextCall::Acquire => self.start_over(now),
             },
-            Activity::Asking { give_up, .. } => match self.aborted {
-                None => {
-                    *give_up = Some(now + FINAL_WAIT);
-                    self.aborted = Some(AbortReason::Timeout);
-                    Step::Cancel
-                }
-                Some(_) => Step::End(self.no_answer()),
-            },
+            // The call was cancelled already, and its extra time is over too.
+            Activity::Asking { .. } if self.aborted.is_some() => Step::End(self.no_answer()),
+            Activity::Asking { give_up, .. } => {
+                *give_up = Some(now + FINAL_WAIT);
+                self.aborted = Some(AbortReason::Timeout);
+                Step::Cancel
+            }
             Activity::Releasing { .. } => Step::Wait,
             Activity::CleaningUp(cleanup) => Step::End(cleanup.refusal.clone()),
         }
@@ -392,10 +398,16 @@ impl Acquisition {
             Activity::Pausing { .. } => self.end(Refusal::Interrupted(sig), now),
             Activity::Asking { give_up, .. } => {
                 let soon = now + FINAL_WAIT;
-                *give_up = Some(give_up.map_or(soon, |moment| moment.min(soon)));
-                match self.aborted.replace(AbortReason::Signal(sig)) {
-                    None => Step::Cancel,
-                    Some(_) => Step::Wait,
+                if give_up.is_none_or(|moment| moment > soon) {
+                    *give_up = Some(soon);
+                }
+
+                let is_already_cancelled = self.aborted.is_some();
+                self.aborted = Some(AbortReason::Signal(sig));
+                if is_already_cancelled {
+                    Step::Wait
+                } else {
+                    Step::Cancel
                 }
             }
             Activity::Releasing { .. } => {
@@ -418,6 +430,7 @@ impl Acquisition {
         }
         self.stray_rows.note_attempt(owner.clone());
         self.last_attempt_at = now;
+
         let mut terms = self.wanted.terms;
         if let Some(start) = &self.wanted.scheduled_start {
             terms.once_per = Some(start.success_lasts(now - self.started));
@@ -433,6 +446,7 @@ impl Acquisition {
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
         };
+
         let purpose = Purpose::Attempt(request.owner.clone());
         self.ask_for(purpose, Call::Acquire(request), now)
     }
@@ -462,7 +476,10 @@ impl Acquisition {
 
     /// Pauses until `moment`, or until the wait ends if that is earlier.
     fn pause_within_wait(&mut self, moment: Tick, then: NextCall) -> Step {
-        let until = self.wait_ends_at().map_or(moment, |end| end.min(moment));
+        let until = match self.wait_ends_at() {
+            Some(end) => end.min(moment),
+            None => moment,
+        };
         self.activity = Activity::Pausing { until, then };
         Step::Wait
     }

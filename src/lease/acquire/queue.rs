@@ -13,6 +13,7 @@ impl Acquisition {
     pub(super) fn wait_in_queue(&mut self, now: Tick) -> Step {
         self.queue.stop_yielding();
         let waiter = self.waiter(now);
+
         let mut limit = backoff::in_queue(self.queue.place(), self.key.next_expiry());
         if let Some(end) = self.wait_ends_at() {
             limit = limit.min(end - now);
@@ -20,6 +21,7 @@ impl Acquisition {
         if self.queue.needs_place() {
             limit = Duration::ZERO;
         }
+
         self.ask(Call::Wait(waiter, limit), now)
     }
 
@@ -51,12 +53,14 @@ impl Acquisition {
         self.contact.reset_backoff();
         let was_only_for_place = self.queue.needs_place();
         self.queue.update(waited);
+
         if self.aborted.is_some() {
             return self.give_up(now);
         }
         if self.queue.has_intent() {
             return self.poll_shared_holders(now);
         }
+
         let then = match waited.turn {
             Turn::Look => return self.look(now),
             // During a pause, later waiters would get ahead in the server's queue.
@@ -64,12 +68,16 @@ impl Acquisition {
             Turn::First | Turn::NoQueue => NextCall::Look,
             Turn::Far => NextCall::Queue,
         };
-        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.queue.polls());
-        let mut pause = self.rng.jitter(pause);
+
+        let interval = backoff::while_busy(waited, self.wanted.terms.slots, self.queue.polls());
+        let mut pause = self.rng.jitter(interval);
         // A waiter far back leaves it to those ahead to notice an expiry.
-        if let (NextCall::Look, Some(next_expiry)) = (then, self.key.next_expiry()) {
+        if matches!(then, NextCall::Look)
+            && let Some(next_expiry) = self.key.next_expiry()
+        {
             pause = pause.min(next_expiry + Duration::from_millis(1));
         }
+
         let until = now + pause;
         self.activity = match self.wait_ends_at() {
             Some(end) if end <= until => Activity::Pausing {

@@ -50,6 +50,7 @@ impl AcquireRng {
             None => wanted.terms.range(),
         };
         let free = all.filter(|slot| !taken.iter().any(|row| row.grant.slot == *slot));
+
         // PostgreSQL keeps a row for each slot that was ever used, so shared holders use few.
         let choices = if wanted.terms.is_shared() {
             taken.len().max(SHARED_CHOICES)

@@ -29,11 +29,14 @@ impl Acquisition {
         if self.aborted.is_some() {
             return self.give_up(now);
         }
+
         let terms = self.wanted.terms;
         let intent = self.take_own_intent(&mut rows);
         rows.retain(|row| !self.stray_rows.is_outdated(row));
-        let expired = rows.iter().find(|row| row.must_be_cleared(&terms));
-        let expired = expired.map(|row| row.grant.clone());
+        let expired = rows
+            .iter()
+            .find(|row| row.must_be_cleared(&terms))
+            .map(|row| row.grant.clone());
 
         let mut obstacles = rows;
         obstacles.retain(|row| row.excludes(&terms));
@@ -65,6 +68,7 @@ impl Acquisition {
             let holders = self.key.take_holders();
             return self.refused_by(holders, now);
         }
+
         self.queue.count_poll();
         match intent {
             Some(intent) => self.keep_intent(intent, now),
@@ -88,6 +92,7 @@ impl Acquisition {
             self.retries.note_takeover(expired);
             return self.acquire_unless_marked(Some(slot), now);
         }
+
         let refusals = self.retries.count_refusal();
         if refusals <= self.retries.allowed_at_once(&self.wanted.terms) {
             return self.acquire_unless_marked(free_slot, now);
@@ -95,6 +100,7 @@ impl Acquisition {
         if self.deadline().is_some_and(|moment| now >= moment) {
             return self.end(Refusal::Busy(obstacles), now);
         }
+
         self.retries.forget_takeover();
         self.pause(refusals, now)
     }
@@ -106,17 +112,20 @@ impl Acquisition {
         if let Some(slot) = self.wanted.slot {
             obstacles.retain(|row| closes_key(row, &terms) || row.grant.slot == slot);
         }
+
         let waited = self.waited_before_rows();
         if let Some(start) = &self.wanted.scheduled_start
             && let Some(run) = obstacles.iter().find(|row| start.is_run_by(row, waited))
         {
             self.wanted.wait_limit = WaitLimit::For(start.standby(run.ttl));
         }
+
         // A reader waits for the writer, and not for the other readers.
         if terms.is_shared() && is_closed {
             obstacles.retain(|row| closes_key(row, &terms));
         }
         self.key.set_holders(obstacles, now);
+
         if self.wanted.outwaits_settling
             && let Some(rest) = self.key.settling()
         {

@@ -30,8 +30,11 @@ impl Acquisition {
     ) -> Option<&ScheduledStart> {
         let is_pause_over = self.is_pausing() && self.wake_at().is_some_and(|end| end <= now);
         let is_only_timer = matches!(events, [AcquireEvent::Timer]);
-        self.scheduled_start()
-            .filter(|_| is_pause_over && is_only_timer)
+        if is_pause_over && is_only_timer {
+            self.scheduled_start()
+        } else {
+            None
+        }
     }
 
     /// Makes the first call, or the first after a pause.
@@ -71,6 +74,7 @@ impl Acquisition {
         let Some(start) = self.wanted.scheduled_start.clone() else {
             return self.acquire(None, now);
         };
+
         let check_in = CheckIn {
             key: self.wanted.key.clone(),
             start,
@@ -81,7 +85,10 @@ impl Acquisition {
     }
 
     pub(super) fn checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
-        let (Some(answer), None) = (schedule.answer.take(), self.aborted) else {
+        if self.aborted.is_some() {
+            return self.give_up(now);
+        }
+        let Some(answer) = schedule.answer.take() else {
             return self.give_up(now);
         };
         let CheckedIn {
@@ -91,11 +98,13 @@ impl Acquisition {
             polls,
             remarks,
         } = *answer;
+
         if self.check_ins.before_attempt() == Some(Stage::Arriving) {
             let head_start = self
                 .scheduled_start()
-                .map(ScheduledStart::head_start_of_others);
-            let until = self.started + head_start.unwrap_or_default();
+                .map(ScheduledStart::head_start_of_others)
+                .unwrap_or_default();
+            let until = self.started + head_start;
             if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
                 // After the pause, the original start repeats its `Stage::Arriving` check-in.
                 if let Some(waiting) = &mut self.wanted.scheduled_start {
@@ -108,9 +117,11 @@ impl Acquisition {
             // The schedule state may have changed the due time.
             self.wanted.wait_limit = WaitLimit::For(start.wait_limit());
         }
+
         self.contact.succeeded();
         self.wanted.scheduled_start = Some(start.clone());
         self.check_ins.note_remarks(remarks);
+
         match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
                 self.end(Refusal::Skipped(skip_reason, holders), now)
@@ -129,10 +140,8 @@ impl Acquisition {
                 self.use_grant_unless(refusal, grant, sent, now)
             }
             (Some(Pending::Rows(rows)), _) => {
-                let skip_reason =
-                    schedule
-                        .job
-                        .skip_reason(&start, &rows, self.waited_before_rows());
+                let waited = self.waited_before_rows();
+                let skip_reason = schedule.job.skip_reason(&start, &rows, waited);
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
         }
@@ -164,6 +173,7 @@ impl Acquisition {
             schedule.job.records.last_duration(),
         );
         let until = now + self.rng.jitter(pause);
+
         self.check_ins.poll();
         self.key.set_holders(holders, now);
         self.pause_within_wait(until, NextCall::Acquire)

@@ -21,6 +21,7 @@ impl Acquisition {
         if rows.is_empty() {
             self.retries.collided();
         }
+
         // The other side may be withdrawing too, and then neither would run.
         let terms = self.wanted.terms;
         if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
@@ -28,17 +29,20 @@ impl Acquisition {
             self.retries.collided();
             return self.look(now);
         }
+
         self.handle_rows(rows, false, now)
     }
 
     /// Removes this writer's intent from a key's rows, and returns it.
     pub(super) fn take_own_intent(&mut self, rows: &mut Vec<Holder>) -> Option<Holder> {
         self.queue.set_intent(false);
+
         let index = rows.iter().position(Holder::is_intent)?;
         let intent = &rows[index];
         if self.queue.id() == Some(&intent.grant.owner) {
             return Some(rows.remove(index));
         }
+
         // No job runs under an intent, so an expired intent need not be taken over.
         if intent.state == State::Expired {
             self.stray_rows.add_outdated(intent);
@@ -96,8 +100,8 @@ impl Acquisition {
     /// Pauses before the next poll. The writer must not sleep in the store's queue, because the
     /// waiters ahead may be waiting for this writer.
     pub(super) fn poll_shared_holders(&mut self, now: Tick) -> Step {
-        let pause =
-            backoff::for_shared_holders(self.queue.polls()).min(self.intent_ttl().get() / 6);
+        let longest = self.intent_ttl().get() / 6;
+        let pause = backoff::for_shared_holders(self.queue.polls()).min(longest);
         let until = now + self.rng.jitter(pause);
         self.pause_within_wait(until, NextCall::Look)
     }

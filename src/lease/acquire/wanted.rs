@@ -50,8 +50,10 @@ pub(crate) struct Wanted {
 impl Wanted {
     /// Returns whether the job may run in a slot.
     pub(super) fn covers(&self, slot: u16) -> bool {
-        let any = || self.terms.range().contains(&slot);
-        self.slot.map_or_else(any, |wanted| wanted == slot)
+        match self.slot {
+            Some(wanted) => wanted == slot,
+            None => self.terms.range().contains(&slot),
+        }
     }
 
     /// Returns whether another run can make this one needless.

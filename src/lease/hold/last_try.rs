@@ -34,17 +34,23 @@ impl LastTry {
     /// Returns whether a call that is made now is the last try. Calls are `pause` apart, and are of
     /// no use after `limit`.
     pub(super) fn take(&mut self, limit: Tick, pause: Duration, now: Tick) -> bool {
-        let Some(call) = self.slowest_refusal else {
+        let Some(call_time) = self.slowest_refusal else {
             return false;
         };
-        let is_time = now + (call + pause) * 2 >= limit;
-        let is_allowed = |earlier| now >= earlier + APART && now + call < limit;
-        let is_last_try = is_time && self.made_at.is_none_or(is_allowed);
-        if is_last_try {
-            self.slowest_refusal = None;
-            self.made_at = Some(now);
+
+        let two_more_calls_fit = now + (call_time + pause) * 2 < limit;
+        if two_more_calls_fit {
+            return false;
         }
-        is_last_try
+        if let Some(previous_try) = self.made_at
+            && (now < previous_try + APART || now + call_time >= limit)
+        {
+            return false;
+        }
+
+        self.slowest_refusal = None;
+        self.made_at = Some(now);
+        true
     }
 
     /// Allows another last try, for the release after renewals that have failed.

@@ -181,18 +181,19 @@ pub(crate) struct HeldLease {
 impl HeldLease {
     /// Returns the machine for a lease whose request was sent at `sent`.
     pub(crate) fn begin(plan: LeasePlan, sent: Tick, now: Tick) -> Self {
-        let fresh = plan.line.may_start(sent, now);
+        let (phase, renew_at) = if plan.line.may_start(sent, now) {
+            (LeasePhase::Held, plan.line.renew_at(sent))
+        } else {
+            let by = now + plan.line.call_limit();
+            (LeasePhase::Proving { by }, now)
+        };
+
         Self {
             plan,
-            phase: if fresh {
-                LeasePhase::Held
-            } else {
-                let by = now + plan.line.call_limit();
-                LeasePhase::Proving { by }
-            },
+            phase,
             sent,
             prove_from: sent,
-            renew_at: Some(if fresh { plan.line.renew_at(sent) } else { now }),
+            renew_at: Some(renew_at),
             row_seen_at: Some(sent),
             failures: 0,
             last_error: None,
@@ -213,9 +214,13 @@ impl HeldLease {
     /// Returns the reason if confirmation has failed. The lease is then released automatically.
     pub(crate) fn unproven(&mut self, now: Tick) -> Option<&str> {
         self.reject_if_expired(now);
-        if matches!(self.phase, LeasePhase::Proving { by } if now >= by) {
-            let why = "the database did not answer in time for this TTL";
-            self.reject(self.last_error().unwrap_or_else(|| why.to_owned()), now);
+        if let LeasePhase::Proving { by } = self.phase
+            && now >= by
+        {
+            let why = self
+                .last_error()
+                .unwrap_or_else(|| "the database did not answer in time for this TTL".to_owned());
+            self.reject(why, now);
         }
         self.unproven.as_deref()
     }
@@ -223,7 +228,9 @@ impl HeldLease {
     /// Requires a fresh renewal to confirm the lease.
     pub(crate) fn reconfirm(&mut self, now: Tick) {
         self.prove_from = now;
-        self.renew_at = self.renew_at.map(|_| now);
+        if self.renew_at.is_some() {
+            self.renew_at = Some(now);
+        }
     }
 
     /// Returns whether the lease has been renewed since [`HeldLease::reconfirm`].
@@ -248,14 +255,17 @@ impl HeldLease {
         if !self.is_over() {
             return None;
         }
-        Some(match (self.unproven.take(), &self.lost) {
-            (Some(why), _) => LeaseEnd::Unproven(why),
-            (None, Some(loss)) => LeaseEnd::Lost(loss.clone()),
-            (None, None) => match self.not_released.take() {
-                Some(error) => LeaseEnd::NotReleased(error),
-                None => LeaseEnd::Released,
-            },
-        })
+
+        let outcome = if let Some(why) = self.unproven.take() {
+            LeaseEnd::Unproven(why)
+        } else if let Some(loss) = &self.lost {
+            LeaseEnd::Lost(loss.clone())
+        } else if let Some(error) = self.not_released.take() {
+            LeaseEnd::NotReleased(error)
+        } else {
+            LeaseEnd::Released
+        };
+        Some(outcome)
     }
 
     /// Returns the error if the release has failed.
@@ -313,24 +323,28 @@ impl HeldLease {
 
     /// Returns the time left for the protected work.
     pub(crate) fn time_left(&self, now: Tick) -> Duration {
-        match (&self.phase, &self.lost) {
-            (LeasePhase::Done, _) | (_, Some(Loss::Taken(_))) => Duration::ZERO,
-            _ => self.kill_at() - now,
+        if self.is_over() || self.is_taken() {
+            Duration::ZERO
+        } else {
+            self.kill_at() - now
         }
     }
 
     /// Returns when [`HeldLease::next_step`] must be called at the latest.
     pub(crate) fn wake_at(&self) -> Option<Tick> {
-        let moments = match &self.phase {
-            LeasePhase::Proving { by } => [self.renew_at, Some(*by)],
-            LeasePhase::Held => [
-                self.peek_at().or(self.renew_at),
-                self.lost.is_none().then(|| self.lost_at()),
-            ],
-            LeasePhase::Releasing(releasing) => [releasing.retry_at, Some(releasing.give_up)],
-            LeasePhase::Leaving | LeasePhase::Done => [None, None],
+        let (next_call, deadline) = match &self.phase {
+            LeasePhase::Proving { by } => (self.renew_at, *by),
+            // After a loss, only the renewals go on, to keep the row until the release.
+            LeasePhase::Held if self.lost.is_some() => return self.renew_at,
+            LeasePhase::Held => (self.peek_at().or(self.renew_at), self.lost_at()),
+            LeasePhase::Releasing(releasing) => (releasing.retry_at, releasing.give_up),
+            LeasePhase::Leaving | LeasePhase::Done => return None,
         };
-        moments.into_iter().flatten().min()
+
+        match next_call {
+            Some(next_call) => Some(next_call.min(deadline)),
+            None => Some(deadline),
+        }
     }
 
     /// Handles the answer to a call that was sent at `sent`.
@@ -338,6 +352,7 @@ impl HeldLease {
         if let Reply::Renewed(Err(error)) | Reply::Released(Err(error)) = &reply {
             self.last_try.note_failure(error, now - sent);
         }
+
         match reply {
             Reply::Renewed(Ok(Renewed::Extended)) => return Some(self.renewed(sent, now)),
             Reply::Renewed(Err(error)) => return self.renewal_failed(&error, now),
@@ -376,11 +391,14 @@ impl HeldLease {
         if self.is_given_back() {
             return;
         }
+
         self.renew_at = None;
-        if self.gone || lost && self.plan.delays_after_loss {
+        let row_must_stay = lost && self.plan.delays_after_loss;
+        if self.gone || row_must_stay {
             self.phase = LeasePhase::Leaving;
             return;
         }
+
         self.last_try.allow_another();
         // The report of a loss must not be delayed for long.
         let limit = self.plan.line.call_limit();
@@ -426,42 +444,49 @@ impl HeldLease {
     /// Returns the next call that is due. Repeat it until it returns `None`.
     #[must_use]
     pub(crate) fn next_step(&mut self, now: Tick) -> Option<StoreRequest> {
+        // Called for their effects: each notes a deadline that has passed.
         self.unproven(now);
         self.loss(now);
+
         if let Some(limit) = self.limit_of_due_call(now)
             && self.last_try.take(limit, self.plan.line.retry_pause(), now)
         {
             return Some(StoreRequest::ForgetRefusals);
         }
-        if let (Some(peek_at), Some(renew_at)) = (self.peek_at(), self.renew_at)
+
+        if let Some(peek_at) = self.peek_at()
+            && let Some(renew_at) = self.renew_at
             && (peek_at..renew_at).contains(&now)
         {
             self.row_seen_at = None;
-            return Some(StoreRequest::Peek(
-                self.plan.line.peek_deadline(renew_at, now),
-            ));
+            let deadline = self.plan.line.peek_deadline(renew_at, now);
+            return Some(StoreRequest::Peek(deadline));
         }
+
         match &mut self.phase {
-            LeasePhase::Proving { .. } | LeasePhase::Held => {
-                self.renew_at.take_if(|moment| now >= *moment)?;
+            LeasePhase::Proving { .. } | LeasePhase::Held if is_due(self.renew_at, now) => {
+                self.renew_at = None;
                 Some(StoreRequest::Renew)
             }
-            LeasePhase::Releasing(releasing) => {
-                if now >= releasing.give_up {
-                    let error = releasing.last_error.take().unwrap_or_else(|| {
-                        StoreError::Unavailable("the database does not answer".to_owned())
-                    });
-                    self.keep_row(error);
-                    return None;
-                }
-                releasing.retry_at.take_if(|moment| now >= *moment)?;
+            LeasePhase::Releasing(releasing) if now >= releasing.give_up => {
+                let error = releasing.last_error.take().unwrap_or_else(|| {
+                    StoreError::Unavailable("the database does not answer".to_owned())
+                });
+                self.keep_row(error);
+                None
+            }
+            LeasePhase::Releasing(releasing) if is_due(releasing.retry_at, now) => {
+                releasing.retry_at = None;
                 Some(StoreRequest::Release(releasing.end))
             }
             LeasePhase::Leaving => {
                 self.phase = LeasePhase::Done;
                 Some(StoreRequest::Record)
             }
-            LeasePhase::Done => None,
+            LeasePhase::Proving { .. }
+            | LeasePhase::Held
+            | LeasePhase::Releasing(_)
+            | LeasePhase::Done => None,
         }
     }
 
@@ -483,22 +508,25 @@ impl HeldLease {
     fn peek_at(&self) -> Option<Tick> {
         let is_healthy =
             matches!(self.phase, LeasePhase::Held) && self.lost.is_none() && self.failures == 0;
-        let moment = self.plan.line.peek_at(self.row_seen_at?, self.renew_at?);
-        moment.filter(|_| is_healthy)
+        if !is_healthy {
+            return None;
+        }
+        self.plan.line.peek_at(self.row_seen_at?, self.renew_at?)
     }
 
     /// Handles the result of a peek. It may come from a replica, so an apparent loss only brings
     /// the renewal forward.
     fn peeked(&mut self, seems_lost: bool, sent: Tick, now: Tick) {
         self.row_seen_at = Some(sent);
-        if seems_lost {
-            self.renew_at = self.renew_at.map(|moment| moment.min(now));
+        if seems_lost && let Some(renew_at) = self.renew_at {
+            self.renew_at = Some(renew_at.min(now));
         }
     }
 
     fn renewed(&mut self, sent: Tick, now: Tick) -> Renewal {
         let took = now - sent;
         self.reject_if_expired(now);
+
         self.sent = self.sent.max(sent);
         self.row_seen_at = Some(self.sent);
         self.renew_at = Some(if self.is_proven() {
@@ -508,6 +536,7 @@ impl HeldLease {
         });
         self.last_error = None;
         self.last_try = LastTry::default();
+
         if let LeasePhase::Proving { .. } = self.phase {
             if self.plan.line.may_start(self.sent, now) {
                 self.phase = LeasePhase::Held;
@@ -517,6 +546,7 @@ impl HeldLease {
                 self.reject(why, now);
             }
         }
+
         Renewal::Renewed {
             took,
             failures: std::mem::take(&mut self.failures),
@@ -534,6 +564,7 @@ impl HeldLease {
             LeasePhase::Proving { .. } | LeasePhase::Held => {}
             LeasePhase::Releasing(_) | LeasePhase::Leaving | LeasePhase::Done => return None,
         }
+
         self.failures = self.failures.saturating_add(1);
         self.last_error = Some(error.clone());
         // The first retry is immediate, because idle connections are dropped routinely.
@@ -542,6 +573,7 @@ impl HeldLease {
             _ => self.plan.line.retry_pause(),
         };
         self.renew_at = Some(now + pause);
+
         Some(Renewal::Failed {
             error,
             failures: self.failures,
@@ -611,6 +643,7 @@ impl HeldLease {
         let LeasePhase::Releasing(releasing) = &mut self.phase else {
             return;
         };
+
         match answer {
             Ok(answer) => {
                 if answer == Released::NotHeld && !releasing.outcome_unknown {
@@ -620,13 +653,13 @@ impl HeldLease {
                 self.phase = LeasePhase::Done;
             }
             Err(error) => {
-                let may_pass = match error {
+                let is_worth_retrying = match error {
                     // After a failover another server will accept the write.
                     StoreError::ReadOnly(_) => true,
                     StoreError::Denied(_) => releasing.outlasts_refusal(expiry, now),
                     _ => error.is_retryable(),
                 };
-                if may_pass {
+                if is_worth_retrying {
                     releasing.outcome_unknown |= error.outcome_unknown();
                     releasing.retry_at = Some(now + self.plan.line.retry_pause());
                     releasing.last_error = Some(error);
@@ -661,6 +694,10 @@ impl HeldLease {
         }
         self.phase = LeasePhase::Done;
     }
+}
+
+fn is_due(moment: Option<Tick>, now: Tick) -> bool {
+    moment.is_some_and(|moment| now >= moment)
 }
 
 #[cfg(test)]

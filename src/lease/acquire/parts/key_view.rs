@@ -60,8 +60,10 @@ impl KeyView {
 
     /// Returns the server's remaining settling time, unless an operator has blocked the key.
     pub(crate) fn settling(&self) -> Option<Duration> {
-        let mut rows = self.holders.iter();
-        let block = rows.find(|row| row.state == State::Blocked)?;
+        let block = self
+            .holders
+            .iter()
+            .find(|row| row.state == State::Blocked)?;
         block.is_settling().then_some(block.remaining)
     }
 
