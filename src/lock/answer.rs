@@ -44,19 +44,19 @@ impl Request {
 
     /// Returns whether a grant would replace a success, which only counts for other requests.
     pub(crate) fn replaces_success_in(&self, rows: &[Holder]) -> bool {
-        let row = rows.iter().find(|row| row.grant.slot == self.slot);
-        row.is_some_and(|row| row.state == State::Done && !row.excludes(&self.terms))
+        rows.iter()
+            .find(|row| row.grant.slot == self.slot)
+            .is_some_and(|row| row.state == State::Done && !row.excludes(&self.terms))
     }
 
     /// Returns whether the request gets no grant at all, not even a contested one. That is so if the
     /// slot is taken, and if a grant that cannot be used would replace a success: its job would run again.
     pub(crate) fn is_refused_by(&self, rows: &[Holder]) -> bool {
-        let takes_slot = |row: &Holder| {
+        let is_slot_taken = rows.iter().any(|row| {
             let is_own = row.grant.owner == self.owner && row.state == State::Held;
             row.grant.slot == self.slot && row.excludes(&self.terms) && !is_own
-        };
-        rows.iter().any(takes_slot)
-            || (self.replaces_success_in(rows) && self.is_forbidden_by(rows))
+        });
+        is_slot_taken || (self.replaces_success_in(rows) && self.is_forbidden_by(rows))
     }
 }
 

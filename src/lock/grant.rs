@@ -45,6 +45,7 @@ impl Owner {
         ];
         bytes[TIME_LIMIT] = 0;
         bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
+
         let id = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         Self(id.to_string())
     }
@@ -69,9 +70,10 @@ impl Owner {
     /// extra column.
     pub(crate) fn inside(&self, outers: &[Self]) -> Self {
         let mut bytes = self.bytes().unwrap_or_default();
-        let outers = outers.iter().rev().filter_map(Self::bytes);
-        for (place, outer) in bytes[..2 * LINK].chunks_mut(LINK).zip(outers) {
-            place.copy_from_slice(&outer[..LINK]);
+        let links = bytes[..2 * LINK].chunks_mut(LINK);
+        let innermost_first = outers.iter().rev().filter_map(Self::bytes);
+        for (link, outer) in links.zip(innermost_first) {
+            link.copy_from_slice(&outer[..LINK]);
         }
         Self(uuid::Uuid::from_bytes(bytes).to_string())
     }
@@ -81,8 +83,9 @@ impl Owner {
         let (Some(own), Some(outer)) = (self.bytes(), outer.bytes()) else {
             return false;
         };
-        let mut links = own[..2 * LINK].chunks(LINK);
-        links.any(|link| *link == outer[..LINK])
+        own[..2 * LINK]
+            .chunks(LINK)
+            .any(|link| *link == outer[..LINK])
     }
 
     fn bytes(&self) -> Option<[u8; 16]> {

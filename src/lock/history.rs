@@ -86,8 +86,10 @@ impl Ending {
     /// Parses a stored name. Unknown names map to [`Ending::Error`].
     #[must_use]
     pub fn from_store(word: &str) -> Self {
-        let known = Self::ALL.into_iter().find(|ending| ending.as_str() == word);
-        known.unwrap_or(Self::Error)
+        Self::ALL
+            .into_iter()
+            .find(|ending| ending.as_str() == word)
+            .unwrap_or(Self::Error)
     }
 }
 
@@ -265,8 +267,10 @@ impl Entry {
 
     /// Returns the operator's reason, if `dblock resolve` added this entry.
     pub(crate) fn why_resolved(&self) -> Option<&str> {
-        let reason = self.reason.as_deref()?.strip_prefix(Self::RESOLVED)?;
-        (self.ending == Ending::Released).then_some(reason)
+        if self.ending != Ending::Released {
+            return None;
+        }
+        self.reason.as_deref()?.strip_prefix(Self::RESOLVED)
     }
 
     /// Returns whether the job exited with 0, or with another status that counts as a success.
@@ -335,18 +339,23 @@ impl Query {
     /// search. Ignores the limit.
     #[must_use]
     pub fn asks_for(&self, entry: &Entry, ago: Duration) -> bool {
-        let ends = match self.ends {
+        if !self.keys.is_empty() && !self.keys.contains(&entry.grant.key) {
+            return false;
+        }
+        if let Some(host) = &self.host
+            && *host != entry.claimant.host
+        {
+            return false;
+        }
+        if self.since.is_some_and(|since| ago > since) {
+            return false;
+        }
+
+        match self.ends {
             Ends::All => true,
             Ends::Succeeded => entry.succeeded(),
             Ends::Failed => entry.failed(),
-        };
-        (self.keys.is_empty() || self.keys.contains(&entry.grant.key))
-            && self
-                .host
-                .as_ref()
-                .is_none_or(|host| *host == entry.claimant.host)
-            && self.since.is_none_or(|since| ago <= since)
-            && ends
+        }
     }
 }
 
@@ -384,8 +393,10 @@ impl Cause {
     /// Parses a stored name. Unknown names map to [`Cause::Held`].
     #[must_use]
     pub fn from_store(word: &str) -> Self {
-        let known = Self::ALL.into_iter().find(|cause| cause.as_str() == word);
-        known.unwrap_or(Self::Held)
+        Self::ALL
+            .into_iter()
+            .find(|cause| cause.as_str() == word)
+            .unwrap_or(Self::Held)
     }
 }
 
@@ -491,8 +502,11 @@ pub fn skipped_in_a_row(counters: &[Skips], granted: Option<Token>) -> u64 {
     if newest < granted {
         return 0;
     }
-    let last = trouble.filter(|skips| Some(skips.token) == newest);
-    last.map(|skips| skips.in_a_row).sum()
+
+    trouble
+        .filter(|skips| Some(skips.token) == newest)
+        .map(|skips| skips.in_a_row)
+        .sum()
 }
 
 #[cfg(test)]

@@ -238,9 +238,9 @@ impl State {
 #[must_use]
 pub fn foremost(rows: &[Holder]) -> Option<&Holder> {
     // A row about the whole key explains more than the holder of a slot.
-    let shut = |row: &&Holder| matches!(row.state, State::Blocked | State::Done);
-    let next = || rows.iter().min_by_key(|row| row.remaining);
-    rows.iter().find(shut).or_else(next)
+    rows.iter()
+        .find(|row| matches!(row.state, State::Blocked | State::Done))
+        .or_else(|| rows.iter().min_by_key(|row| row.remaining))
 }
 
 /// An operator's revocation of a lease.
@@ -256,7 +256,10 @@ impl Revocation {
     /// Builds a revocation from a row's columns. Rows written by other programs may lack `by`.
     #[must_use]
     pub fn from_store(phase: Phase, by: Option<String>, reason: Option<String>) -> Option<Self> {
-        (phase == Phase::Revoked).then(|| Self {
+        if phase != Phase::Revoked {
+            return None;
+        }
+        Some(Self {
             by: by.unwrap_or_else(|| "somebody".to_owned()),
             reason,
         })

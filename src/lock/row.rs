@@ -83,12 +83,6 @@ impl Row {
     #[must_use]
     pub fn granted(request: &Request, token: Token, now: Now) -> Self {
         let terms = &request.terms;
-        // A term that was not requested must not take effect when a clock is set
-        // back.
-        let until = |start: i64, length: Duration| match length {
-            Duration::ZERO => 0,
-            length => after(start, length),
-        };
         let grant = Grant {
             key: request.key.clone(),
             slot: request.slot,
@@ -102,8 +96,8 @@ impl Row {
             ttl: request.ttl.get(),
             expires_at: after(now.clock, request.ttl.get()),
             delay: to_signed_millis(terms.lock_delay),
-            keep_until: until(now.clock, terms.at_least),
-            done_until: until(now.day, terms.once_per.unwrap_or_default()),
+            keep_until: end_of_term(now.clock, terms.at_least),
+            done_until: end_of_term(now.day, terms.once_per.unwrap_or_default()),
             ..Self::released(grant, request.claimant.clone(), now)
         }
     }
@@ -238,6 +232,16 @@ impl Moments {
 /// Returns the moment `length` after `start`.
 pub(super) fn after(start: i64, length: Duration) -> i64 {
     start.saturating_add_unsigned(to_millis(length))
+}
+
+/// Returns when a term such as `at_least` ends. For a term that was not requested, that is 0 and
+/// not `start`, so that it does not take effect when a clock is set back.
+fn end_of_term(start: i64, length: Duration) -> i64 {
+    if length.is_zero() {
+        0
+    } else {
+        after(start, length)
+    }
 }
 
 /// Converts a duration to the milliseconds of a signed column.

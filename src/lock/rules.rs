@@ -19,8 +19,10 @@ pub type Rows = BTreeMap<u16, Row>;
 /// Returns the public view of the rows, omitting obsolete ones.
 #[must_use]
 pub fn holders(rows: &Rows, now: Now) -> Vec<Holder> {
-    let rows = rows.values().cloned();
-    rows.filter_map(|row| row.holder(now)).collect()
+    rows.values()
+        .cloned()
+        .filter_map(|row| row.holder(now))
+        .collect()
 }
 
 /// Tries to take a slot. A grant gets `token`. Also returns the slot's previous
@@ -36,25 +38,30 @@ pub fn acquire(
     if request.is_refused_by(&all) {
         return (Acquired::Busy(all), None);
     }
-    let before = all
+
+    let previous = all
         .iter()
         .find(|row| row.grant.slot == request.slot)
         .cloned();
     // Only the request's own lease can be held here: a proxy has delivered the request twice.
-    if let Some(own) = before.as_ref().filter(|row| row.state == State::Held) {
+    if let Some(own) = &previous
+        && own.state == State::Held
+    {
         return (Acquired::granted(own.grant.clone(), request, all), None);
     }
+
     let row = Row::granted(request, token, now);
     let grant = row.grant.clone();
     rows.insert(request.slot, row);
+
     let answer = Acquired::granted(grant, request, holders(rows, now));
-    (answer, before.filter(|row| row.state == State::Expired))
+    let never_released = previous.filter(|row| row.state == State::Expired);
+    (answer, never_released)
 }
 
 /// Returns the row of a grant.
 fn own<'a>(rows: &'a mut Rows, grant: &Grant) -> Option<&'a mut Row> {
-    let row = rows.get_mut(&grant.slot);
-    row.filter(|row| row.grant == *grant)
+    rows.get_mut(&grant.slot).filter(|row| row.grant == *grant)
 }
 
 /// Extends a lease.
@@ -69,6 +76,7 @@ pub fn renew(rows: &mut Rows, grant: &Grant, ttl: Ttl, revive: Revive, now: Now)
     if row.phase != Phase::Held || !in_time {
         return Renewed::Lost(holders(rows, now));
     }
+
     row.expires_at = after(now.clock, ttl.get());
     row.ttl = ttl.get();
     row.renewals = row.renewals.saturating_add(1);
@@ -83,6 +91,7 @@ pub fn revoke(rows: &mut Rows, grant: &Grant, revocation: &Revocation, now: Now)
     if row.phase != Phase::Held || row.expires_at <= now.clock {
         return false;
     }
+
     row.phase = Phase::Revoked;
     row.revocation = Some(revocation.clone());
     true
@@ -94,6 +103,7 @@ pub fn release(rows: &mut Rows, grant: &Grant, end: End, now: Now) -> Released {
     let Some(row) = own(rows, grant) else {
         return Released::NotHeld;
     };
+
     let finished = matches!(end, End::Finished { .. });
     let succeeded = end == End::Finished { succeeded: true };
     let success_counts = succeeded && row.done_until > now.day;
@@ -105,6 +115,7 @@ pub fn release(rows: &mut Rows, grant: &Grant, end: End, now: Now) -> Released {
     if row.phase != Phase::Held {
         return Released::NotHeld;
     }
+
     row.phase = if succeeded {
         Phase::Done
     } else {
@@ -135,8 +146,8 @@ pub fn block(
 
 /// Removes the block of a key. Returns whether there was one.
 pub fn unblock(rows: &mut Rows, now: Now) -> bool {
-    let row = rows.remove(&BLOCK_SLOT);
-    row.is_some_and(|row| row.state(now).is_some())
+    rows.remove(&BLOCK_SLOT)
+        .is_some_and(|row| row.state(now).is_some())
 }
 
 #[cfg(test)]

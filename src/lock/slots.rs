@@ -75,8 +75,10 @@ pub(crate) fn retired_slots() -> impl Iterator<Item = u16> {
 /// Returns a slot's place in the order of writes. The pages of a ledger come before all records.
 #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
 pub(crate) fn write_order(slot: u16) -> u8 {
-    let record = RECORDS.iter().find(|it| it.slot == slot);
-    record.map_or(0, |it| it.write)
+    RECORDS
+        .iter()
+        .find(|it| it.slot == slot)
+        .map_or(0, |it| it.write)
 }
 
 /// The slot count that marks a lock as shared. No other lock can request this count, and no version
