@@ -158,6 +158,7 @@ impl Lease {
     pub fn release(self) -> Result<Ended, Error> {
         let shared = &self.0.0;
         shared.give_back(End::Finished { succeeded: true });
+
         let limit = clock::now() + shared.call_limit * 2 + REFUSAL_PATIENCE + SLACK;
         let outcome = shared.wait_until(limit, |machine, _| machine.take_outcome());
         match outcome {
@@ -250,13 +251,16 @@ impl Shared {
             if found.is_some() || now >= limit {
                 return found;
             }
-            let mut length = limit - now;
+
+            let mut timeout = limit - now;
             let lost_at = machine.lost_at();
             if lost_at > now {
-                length = length.min(lost_at - now);
+                timeout = timeout.min(lost_at - now);
             }
-            let waited = self.changed.wait_timeout(machine, length);
-            machine = waited.unwrap_or_else(PoisonError::into_inner).0;
+            (machine, _) = self
+                .changed
+                .wait_timeout(machine, timeout)
+                .unwrap_or_else(PoisonError::into_inner);
         }
     }
 }
@@ -272,17 +276,20 @@ pub(super) fn acquire(
     cancel: Option<CancelHandle>,
 ) -> Result<Attempt<Lease>, Error> {
     let (caller, result) = mpsc::channel();
+
     // Started before the request, so that nothing is granted without a thread to renew it.
-    let thread = thread::Builder::new().name("dblock-lease".into());
-    thread.spawn(move || {
-        signals::leave_to_other_threads();
-        match LeaseThread::acquire(wanted, plan, store, cancel.as_ref()) {
-            // If waiting fails, dropping the thread's state reports the loss.
-            Ok(Ok(thread)) => thread.run(caller).ok(),
-            Ok(Err(refusal)) => caller.send(refused(refusal)).ok(),
-            Err(error) => caller.send(Err(error.into())).ok(),
-        }
-    })?;
+    thread::Builder::new()
+        .name("dblock-lease".into())
+        .spawn(move || {
+            signals::leave_to_other_threads();
+            match LeaseThread::acquire(wanted, plan, store, cancel.as_ref()) {
+                // If waiting fails, dropping the thread's state reports the loss.
+                Ok(Ok(thread)) => thread.run(caller).ok(),
+                Ok(Err(refusal)) => caller.send(refused(refusal)).ok(),
+                Err(error) => caller.send(Err(error.into())).ok(),
+            }
+        })?;
+
     result.recv().unwrap_or(Err(Error::Died))
 }
 
@@ -309,11 +316,13 @@ impl LeaseThread {
     ) -> io::Result<Result<Self, Refusal>> {
         let mut events = Events::new(store)?;
         let waker = waker()?;
+
         let requested_at = clock::now();
         let granted = match obtain_from_store(wanted.clone(), &mut events, &mut cancel)? {
             Ok(granted) => granted,
             Err(refusal) => return Ok(Err(refusal)),
         };
+
         let shared = Arc::new(Shared {
             grant: granted.grant.clone(),
             call_limit: plan.line.call_limit(),
@@ -321,6 +330,7 @@ impl LeaseThread {
             changed: Condvar::new(),
             waker,
         });
+
         let tenure = Tenure {
             claimant: wanted.claimant,
             granted_at: granted.sent,
@@ -348,6 +358,7 @@ impl LeaseThread {
             let is_over = machine.is_over();
             let until = machine.wake_at();
             drop(machine);
+
             if (is_confirmed || is_over)
                 && let Some(caller) = waiting_caller.take()
             {
@@ -357,6 +368,7 @@ impl LeaseThread {
             if is_over {
                 return Ok(());
             }
+
             let waker = &self.shared.waker;
             let answers = self.events.await_answers(until, Some(waker.as_fd()))?;
             // Whoever wakes this thread has changed the machine first, so the next round sees that change.

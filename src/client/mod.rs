@@ -292,11 +292,12 @@ impl Client {
     /// Renews a lease, and returns the request's send time along with the response.
     fn renew_sent(&self, grant: &Grant, ttl: Ttl) -> Result<(Tick, Renewed), Error> {
         let mut store = self.store_with(ReplicaReads::Never);
-        Ok(retry::retry_until(self.connect_timeout, |_| {
+        let renewal = retry::retry_until(self.connect_timeout, |_| {
             let sent = clock::now();
             let answer = store.renew(grant, ttl, Revive::Refused)?;
             Ok((sent, answer))
-        })?)
+        })?;
+        Ok(renewal)
     }
 }
 
@@ -428,6 +429,7 @@ impl Lock {
             delays_after_loss: !self.terms.lock_delay.is_zero(),
         };
         let wanted = self.wanted(Kind::Run)?;
+
         let limits = Limits {
             connect: self.client.connect_timeout,
             call: plan.line.call_limit(),
@@ -446,8 +448,10 @@ impl Lock {
     /// As for [`Lock::acquire`].
     pub fn acquire_by_hand(&self) -> Result<Attempt<ByHand>, Error> {
         let wanted = self.wanted(Kind::Acquire)?;
-        let (key, ttl) = (wanted.key.clone(), wanted.ttl);
+        let key = wanted.key.clone();
+        let ttl = wanted.ttl;
         let line = Timeline::new(ttl, None)?;
+
         let store = self.client.endpoint.open(Limits {
             idle: ttl.get(),
             history: self.client.history,
@@ -459,6 +463,7 @@ impl Lock {
             Err(refusal) => return refused(refusal),
         };
         events.forget(&key, granted.former);
+
         // The caller must have time to use the lease.
         if !line.may_start(granted.sent, clock::now()) {
             give_back_unused(&granted.grant, &mut events, self.client.connect_timeout);
@@ -475,14 +480,16 @@ impl Lock {
     fn wanted(&self, kind: Kind) -> Result<Wanted, Error> {
         let slots = self.terms.slots;
         let has_slots = slots > 1 || self.slot_by.is_some();
-        if !(1..=SLOTS_MAX).contains(&slots) || self.is_shared && has_slots {
+        if !(1..=SLOTS_MAX).contains(&slots) || (self.is_shared && has_slots) {
             return Err(Error::Slots);
         }
+
         let ttl = Ttl::new(self.ttl)?;
         let needs = Requirement::of_lock(ttl, &self.terms);
         if let Some(why) = store::refusal(&*self.client.endpoint, &needs) {
             return Err(Error::NotOffered(why));
         }
+
         // Only the program's name is stored, because its arguments may contain secrets.
         let path = std::env::current_exe().unwrap_or_default();
         let program = path.file_name().unwrap_or_default().to_owned();
