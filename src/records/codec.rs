@@ -21,6 +21,10 @@ pub(super) fn decode<T: DeserializeOwned + Default>(json: &str) -> T {
     serde_json::from_str(json).unwrap_or_default()
 }
 
+pub(super) fn fits_in_row(record: &impl Serialize) -> bool {
+    encode(record).chars().count() <= ROW_CHARS
+}
+
 /// Returns whether a field can be left out of the JSON.
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
@@ -38,6 +42,7 @@ pub(super) fn json_row(key: &Key, slot: u16, json: &str, now: Now) -> Row {
         note: Some(next_column()),
         pid: 0,
     };
+
     let grant = Grant {
         key: key.clone(),
         slot,

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, ROW_CHARS, is_default};
+use super::codec::{self, is_default};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, LEDGER_SLOTS, Now};
 use crate::system::moment::StoreTime;
@@ -44,33 +44,31 @@ impl Conversion {
 
     /// Returns the last conversion of each host.
     pub(crate) fn read_all(rows: &Rows) -> Vec<Self> {
-        let rows = rows.range(LEDGER_SLOTS);
-        rows.map(|(_, row)| codec::decode_row(row)).collect()
+        rows.range(LEDGER_SLOTS)
+            .map(|(_, row)| codec::decode_row(row))
+            .collect()
     }
 
     /// Merges the answers with the host's earlier ones. If an answer does not fit into the row, its
     /// question is asked again.
     pub(crate) fn write(&self, key: &Key, rows: &mut Rows, now: Now) {
         let slot = self.slot();
-        let earlier = rows.get(&slot).map(codec::decode_row::<Self>);
-        let earlier = earlier
-            .filter(|it| it.host == self.host)
+        let earlier = rows
+            .get(&slot)
+            .map(codec::decode_row::<Self>)
+            .filter(|earlier| earlier.host == self.host)
             .unwrap_or_default();
-        let is_unanswered =
-            |job: &u32| !self.one_host.contains(job) && !self.every_host.contains(job);
-        let joined = |own: &[u32], earlier: Vec<u32>| {
-            let earlier = earlier.into_iter().filter(is_unanswered);
-            Vec::from_iter(own.iter().copied().chain(earlier))
-        };
+
         let mut all = Self {
             at: now.store_time(),
             prefer: self.prefer.clone().or(earlier.prefer),
             alert: self.alert.or(earlier.alert),
-            one_host: joined(&self.one_host, earlier.one_host),
-            every_host: joined(&self.every_host, earlier.every_host),
             ..self.clone()
         };
-        while codec::encode(&all).chars().count() > ROW_CHARS {
+        all.one_host.extend(self.unanswered(earlier.one_host));
+        all.every_host.extend(self.unanswered(earlier.every_host));
+
+        while !codec::fits_in_row(&all) {
             let longer = if all.one_host.len() > all.every_host.len() {
                 &mut all.one_host
             } else {
@@ -80,7 +78,14 @@ impl Conversion {
                 return;
             }
         }
+
         rows.insert(slot, codec::json_row(key, slot, &codec::encode(&all), now));
+    }
+
+    /// Returns those of `jobs` for which this conversion has no answer.
+    fn unanswered(&self, jobs: Vec<u32>) -> impl Iterator<Item = u32> {
+        jobs.into_iter()
+            .filter(|job| !self.one_host.contains(job) && !self.every_host.contains(job))
     }
 
     /// Returns the host's slot. If two hosts collide, the next host may have to ask the questions

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, ROW_CHARS, is_default};
+use super::codec::{self, is_default};
 use super::job_records::JobRecords;
 use super::journal::Missed;
 use crate::lock::rules::Rows;
@@ -192,9 +192,11 @@ impl Coverage {
 
     /// Returns whether the start with this id is the one to report the maintenance to cron, and records that.
     pub(crate) fn claim_maintenance_report(&mut self, start: i64) -> bool {
+        let Some(maintenance) = &mut self.maintenance else {
+            return true;
+        };
         // A repeated call finds its own start recorded, and gets the same answer again.
-        let maintenance = self.maintenance.as_mut();
-        maintenance.is_none_or(|it| *it.reporter.get_or_insert(start) == start)
+        *maintenance.reporter.get_or_insert(start) == start
     }
 
     /// Like `claim_maintenance_report`, for a `run` of the job, or with `None` for any other
@@ -207,8 +209,12 @@ impl Coverage {
         has_expired: impl Fn(HostTime) -> bool,
     ) -> bool {
         let token = run.map_or(0, |token| token.0);
-        self.hang
-            .take_if(|report| report.token != token || has_expired(report.started));
+        if let Some(report) = self.hang
+            && (report.token != token || has_expired(report.started))
+        {
+            self.hang = None;
+        }
+
         let own = HangReport {
             token,
             reporter: start,
@@ -219,8 +225,12 @@ impl Coverage {
 
     /// Forgets the report of a run that `is_over`. Another command may recur, so its report stays.
     pub(crate) fn forget_run_report(&mut self, is_over: impl Fn(Token) -> bool) {
-        self.hang
-            .take_if(|report| report.token != 0 && is_over(Token(report.token)));
+        if let Some(report) = self.hang
+            && report.token != 0
+            && is_over(Token(report.token))
+        {
+            self.hang = None;
+        }
     }
 
     pub(crate) fn read(rows: &Rows) -> Self {
@@ -229,7 +239,7 @@ impl Coverage {
 
     /// Writes the record unless it is stored already. The oldest lines go if it does not fit.
     pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
-        while codec::encode(&self).chars().count() > ROW_CHARS {
+        while !codec::fits_in_row(&self) {
             self.lines.remove(0);
         }
         codec::write_beside_schedule(rows, COVERAGE_SLOT, &self, now);

@@ -40,17 +40,26 @@ impl JobRecords {
     pub(crate) fn read(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
         let now = now.store_time();
         let resolution = Resolution::read(row, rows);
-        let resolved = resolution.as_ref();
-        let since = resolved.and_then(|it| it.since).or(row.since());
-        let since = since.map_or(now, |since| since.min(now));
-        let interval = resolved.and_then(|it| it.interval);
+
+        let since = resolution
+            .as_ref()
+            .and_then(|resolution| resolution.since)
+            .or(row.since())
+            .unwrap_or(now)
+            .min(now);
+        let interval = resolution
+            .as_ref()
+            .and_then(|resolution| resolution.interval)
+            .map_or(row.period(), Duration::from_millis);
+        let last_success = match &resolution {
+            Some(resolution) => resolution.success.clone(),
+            None => row.last_host().map(|host| (host.to_owned(), since)),
+        };
+
         Self {
             since,
-            interval: interval.map_or(row.period(), Duration::from_millis),
-            last_success: match resolved {
-                Some(resolution) => resolution.success.clone(),
-                None => row.last_host().map(|host| (host.to_owned(), since)),
-            },
+            interval,
+            last_success,
             resolution,
             note: row.note(),
             journal: Journal::read(rows),
@@ -99,13 +108,25 @@ impl JobRecords {
     /// since.
     #[cfg(any(feature = "net", test))]
     pub(crate) fn supersedes(&self, other: &Self) -> bool {
-        let last_begun = |it: &Self| it.journal.run.as_ref().map_or(0, |run| run.token);
-        let resolved_at = |it: &Self| it.resolution.as_ref().map(|resolution| resolution.at);
-        let succeeded_at = self.last_success.as_ref().map(|(_, at)| *at);
-        let last_news = succeeded_at.max(self.note.failed_at).max(resolved_at(self));
+        let last_news = self.settled_at().max(self.note.failed_at);
         self.note.token > other.note.token
-            && last_begun(self).max(self.note.token) >= last_begun(other)
-            && last_news >= resolved_at(other)
+            && self.last_begun_token().max(self.note.token) >= other.last_begun_token()
+            && last_news >= other.resolved_at()
+    }
+
+    #[cfg(any(feature = "net", test))]
+    fn last_begun_token(&self) -> u64 {
+        self.journal.run.as_ref().map_or(0, |run| run.token)
+    }
+
+    fn resolved_at(&self) -> Option<StoreTime> {
+        self.resolution.as_ref().map(|resolution| resolution.at)
+    }
+
+    /// Returns when the job last succeeded or was resolved, whichever is later.
+    fn settled_at(&self) -> Option<StoreTime> {
+        let succeeded_at = self.last_success.as_ref().map(|(_, at)| *at);
+        succeeded_at.max(self.resolved_at())
     }
 
     /// Returns whether the job has ever succeeded, or been resolved.
@@ -115,8 +136,10 @@ impl JobRecords {
 
     /// Returns the host of the last success as every version shows it, which is `(resolved)` after a resolution.
     pub(crate) fn settled_on(&self) -> Option<&str> {
-        let host = self.last_success.as_ref().map(|(host, _)| &**host);
-        self.resolution.as_ref().map_or(host, |_| Some(RESOLVED))
+        if self.resolution.is_some() {
+            return Some(RESOLVED);
+        }
+        self.last_success.as_ref().map(|(host, _)| host.as_str())
     }
 
     /// Returns whether the job has been started or declared, but no run has ever ended.
@@ -137,11 +160,15 @@ impl JobRecords {
     /// Returns the due times that are known as that of the last success. Version 0.1 and runs without
     /// `--every` record none.
     pub(crate) fn last_successful_dues(&self) -> [Option<HostTime>; 2] {
-        let in_note = self.note.due.filter(|_| self.note.done);
-        match &self.resolution {
-            Some(resolution) => [resolution.last_due, None],
-            None => [in_note.map(|stamp| stamp.at), self.journal.last_due],
+        if let Some(resolution) = &self.resolution {
+            return [resolution.last_due, None];
         }
+
+        let in_note = match self.note.due {
+            Some(stamp) if self.note.done => Some(stamp.at),
+            _ => None,
+        };
+        [in_note, self.journal.last_due]
     }
 
     /// Returns the due time of the last success with `--every`.
@@ -178,12 +205,16 @@ impl JobRecords {
     }
 
     pub(crate) fn set_grace_and_offset(&mut self, grace: Option<Duration>, offset: Option<i32>) {
-        (self.journal.grace, self.journal.offset) = (grace.map(to_millis), offset);
+        self.journal.grace = grace.map(to_millis);
+        self.journal.offset = offset;
     }
 
     /// Returns the checksum of the crontab that has declared the job last.
     pub(crate) fn declaring_crontab(&self) -> Option<u32> {
-        Some(self.journal.declared?.crontab).filter(|crontab| *crontab != NO_CRONTAB)
+        match self.journal.declared?.crontab {
+            NO_CRONTAB => None,
+            crontab => Some(crontab),
+        }
     }
 
     /// Returns when the job's times became known, if that was through a declaration.
@@ -203,9 +234,9 @@ impl JobRecords {
 
     /// Returns the edit at which the job was overdue, unless it has succeeded or been resolved since.
     pub(crate) fn overdue_edit(&self) -> Option<OverdueEdit> {
-        let succeeded_at = self.last_success.as_ref().map(|(_, at)| *at);
-        let settled_at = succeeded_at.max(self.resolution.as_ref().map(|it| it.at));
-        self.repeats.edit.filter(|edit| settled_at < Some(edit.at))
+        self.repeats
+            .edit
+            .filter(|edit| self.settled_at() < Some(edit.at))
     }
 
     pub(crate) fn note_overdue_edit(&mut self, at: StoreTime, missed: Missed) {
@@ -296,11 +327,21 @@ impl JobRecords {
 
     /// Returns the last gap and the others after the due time `known`, unless some may be forgotten.
     pub(crate) fn gaps_after(&self, known: StoreTime) -> Option<Vec<(StoreTime, StoreTime)>> {
-        let earlier = self.journal.gaps.iter().copied();
-        let mut gaps = Vec::from_iter(earlier.filter(|(_first, last)| *last > known));
-        let is_complete = gaps.len() < GAPS_MAX;
-        gaps.extend(self.journal.missed.map(|gap| (gap.first, gap.last)));
-        is_complete.then_some(gaps)
+        let mut gaps: Vec<_> = self
+            .journal
+            .gaps
+            .iter()
+            .copied()
+            .filter(|(_first, last)| *last > known)
+            .collect();
+        if gaps.len() >= GAPS_MAX {
+            return None;
+        }
+
+        if let Some(gap) = self.journal.missed {
+            gaps.push((gap.first, gap.last));
+        }
+        Some(gaps)
     }
 
     /// Records a new gap. Of the previous gap, only the first and the last due time are kept.
@@ -318,8 +359,10 @@ impl JobRecords {
 /// Records that somebody has been notified of the gap that ends with the due time `last`.
 pub(crate) fn mark_gap_notified(rows: &mut Rows, last: StoreTime, now: Now) {
     JobRecords::update(rows, now, |records| {
-        if let Some(gap) = &mut records.journal.missed {
-            gap.is_notified |= gap.last == last;
+        if let Some(gap) = &mut records.journal.missed
+            && gap.last == last
+        {
+            gap.is_notified = true;
         }
     });
 }

@@ -115,11 +115,10 @@ impl DueRecord {
         skew: i64,
         manual: bool,
     ) -> Self {
-        let (host, delay) = (host.to_owned(), started.millis_after(stamp.at));
         Self {
             stamp,
-            host,
-            delay,
+            host: host.to_owned(),
+            delay: started.millis_after(stamp.at),
             skew,
             manual,
             ..Self::default()
@@ -292,7 +291,8 @@ impl Journal {
             && (declaration.host.is_some() || declaration.zones.is_some())
         {
             // Only the next declaration needs `host` and `zones`, so drop them before any due time.
-            (declaration.host, declaration.zones) = (None, None);
+            declaration.host = None;
+            declaration.zones = None;
         } else if self.dues.len() > 1 {
             self.dues.remove(0);
         } else if self.command_difference.is_some() {

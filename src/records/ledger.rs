@@ -143,7 +143,9 @@ impl LedgerEntry {
 
     /// Compares the parts that change only with a message.
     pub(crate) fn has_sent_the_same_as(&self, other: &Self) -> bool {
-        (&self.trouble, self.at, self.missed) == (&other.trouble, other.at, other.missed)
+        self.trouble == other.trouble
+            && self.at == other.at
+            && self.missed == other.missed
             && self.unserved == other.unserved
     }
 }
@@ -151,12 +153,17 @@ impl LedgerEntry {
 /// The changes of an entry. Each leaves the other fields as another version may have written them.
 impl LedgerEntry {
     pub(crate) fn open(&mut self, kind: &str, at: StoreTime) {
-        (self.trouble, self.at) = (Some(kind.to_owned()), at);
+        self.trouble = Some(kind.to_owned());
+        self.at = at;
     }
 
     /// Notes how the incident that [`Self::open`] has recorded was sent.
     pub(crate) fn note_sent(&mut self, kind: &str, sent_as: SentAs, has_schedule: bool) {
-        self.details.last_kind = (self.open_incident() != Some(kind)).then(|| kind.to_owned());
+        self.details.last_kind = if self.open_incident() == Some(kind) {
+            None
+        } else {
+            Some(kind.to_owned())
+        };
         self.details.unconfirmed = None;
         self.details.had_schedule = has_schedule;
         self.details.is_downgraded = sent_as == SentAs::Downgraded;
@@ -167,9 +174,11 @@ impl LedgerEntry {
     }
 
     pub(crate) fn close(&mut self) {
-        let details = &mut self.details;
-        (self.trouble, details.last_kind, details.unconfirmed) = (None, None, None);
-        (details.is_downgraded, details.restore_noticed) = (false, None);
+        self.trouble = None;
+        self.details.last_kind = None;
+        self.details.unconfirmed = None;
+        self.details.is_downgraded = false;
+        self.details.restore_noticed = None;
     }
 
     pub(crate) fn note_kind(&mut self, kind: &str) {
@@ -210,7 +219,8 @@ impl LedgerEntry {
     /// Undoes [`Self::hold_open`], and drops the stable time that such a version has begun.
     pub(crate) fn release_hold(&mut self) {
         if self.details.stable_millis_needed == HELD_OPEN_MILLIS {
-            (self.details.stable_millis_needed, self.details.stable_since) = (0, None);
+            self.details.stable_millis_needed = 0;
+            self.details.stable_since = None;
         }
     }
 
@@ -258,21 +268,29 @@ struct LedgerPage {
 impl LedgerPage {
     /// Returns whether one more key fits, and leaves the entries on the page room to grow.
     fn has_room_for(&self, key: &str) -> bool {
-        let room_for = |key: &str| codec::encode(&key).chars().count() + ENTRY_OVERHEAD;
-        let taken: usize = self.keys.keys().map(|key| room_for(key)).sum();
-        PAGE_OVERHEAD + taken + room_for(key) <= ROW_CHARS
+        let taken: usize = self.keys.keys().map(|key| Self::room_for(key)).sum();
+        PAGE_OVERHEAD + taken + Self::room_for(key) <= ROW_CHARS
+    }
+
+    /// Returns how many characters a page reserves for a key and its entry.
+    fn room_for(key: &str) -> usize {
+        codec::encode(&key).chars().count() + ENTRY_OVERHEAD
     }
 
     /// Makes this the next revision, and drops details until it fits into a row. Version 0.2.1
     /// leaves no room for them.
     fn revise(&mut self) {
         self.revision = self.revision.saturating_add(1);
-        while codec::encode(self).chars().count() > ROW_CHARS {
-            let mut entries = self.keys.values_mut();
-            let Some(entry) = entries.rfind(|entry| !is_default(&entry.details)) else {
-                return;
-            };
-            entry.forget_details();
+
+        while !codec::fits_in_row(self) {
+            let last_with_details = self
+                .keys
+                .values_mut()
+                .rfind(|entry| !is_default(&entry.details));
+            match last_with_details {
+                Some(entry) => entry.forget_details(),
+                None => return,
+            }
         }
     }
 }
@@ -288,8 +306,9 @@ impl Ledger {
     pub(crate) const KEY_PREFIX: &str = "dblock-alert-";
 
     pub(crate) fn is_key(key: &Key) -> bool {
-        let rest = key.as_str().strip_prefix(Self::KEY_PREFIX);
-        rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
+        key.as_str()
+            .strip_prefix(Self::KEY_PREFIX)
+            .is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }
 
     /// Returns what stands for a recipient in the records of a job.
@@ -307,6 +326,7 @@ impl Ledger {
                 *known = page;
             }
         }
+
         // Version 0.2.1 deletes a page that has become empty. A server that was unavailable still has it.
         for (slot, page) in &mut ledger.pages {
             let present = copies.iter().filter(|rows| rows.contains_key(slot)).count();
@@ -320,18 +340,22 @@ impl Ledger {
 
     /// Returns the slots of the pages that one of the copies lacks, or has an older revision of.
     pub(crate) fn outdated_in(&self, copies: &[Rows]) -> BTreeSet<u16> {
-        let is_outdated = |slot: &u16| {
-            copies.iter().any(|rows| {
-                let copy = rows.get(slot).map(codec::decode_row::<LedgerPage>);
-                copy.unwrap_or_default().revision < self.pages[slot].revision
-            })
-        };
-        self.pages.keys().copied().filter(is_outdated).collect()
+        let mut outdated = BTreeSet::new();
+        for (&slot, page) in &self.pages {
+            if copies
+                .iter()
+                .any(|rows| stored_revision(rows, slot) < page.revision)
+            {
+                outdated.insert(slot);
+            }
+        }
+        outdated
     }
 
     pub(crate) fn entries(&self) -> BTreeMap<Key, LedgerEntry> {
-        let entries = self.pages.values().flat_map(|page| page.keys.clone());
-        entries
+        self.pages
+            .values()
+            .flat_map(|page| page.keys.clone())
             .map(|(key, entry)| (Key::from_store(key), entry))
             .collect()
     }
@@ -342,25 +366,26 @@ impl Ledger {
         &mut self,
         entries: impl IntoIterator<Item = (&'a Key, &'a LedgerEntry)>,
     ) -> BTreeSet<u16> {
-        let mut before = BTreeMap::new();
+        let mut old_pages = BTreeMap::new();
         for (key, entry) in entries {
             let Some(slot) = self.slot_for(key.as_str(), entry) else {
                 continue;
             };
             let page = self.pages.entry(slot).or_default();
-            before.entry(slot).or_insert_with(|| page.clone());
+            old_pages.entry(slot).or_insert_with(|| page.clone());
             if is_default(entry) {
                 page.keys.remove(key.as_str());
             } else {
                 page.keys.insert(key.to_string(), entry.clone());
             }
         }
+
         let mut changed = BTreeSet::new();
-        for (slot, before) in before {
+        for (slot, old_page) in old_pages {
             let page = self.pages.entry(slot).or_default();
             page.revise();
-            if page.keys == before.keys {
-                *page = before;
+            if page.keys == old_page.keys {
+                *page = old_page;
             } else {
                 changed.insert(slot);
             }
@@ -370,16 +395,19 @@ impl Ledger {
 
     /// Returns the page that has a key, or else the first with room for its entry.
     fn slot_for(&self, key: &str, entry: &LedgerEntry) -> Option<u16> {
-        let mut pages = self.pages.iter();
-        if let Some((slot, _)) = pages.find(|(_, page)| page.keys.contains_key(key)) {
-            return Some(*slot);
+        for (&slot, page) in &self.pages {
+            if page.keys.contains_key(key) {
+                return Some(slot);
+            }
         }
+
         if is_default(entry) {
             return None;
         }
         LEDGER_SLOTS.into_iter().find(|slot| {
-            let page = self.pages.get(slot);
-            page.is_none_or(|page| page.keys.is_empty() || page.has_room_for(key))
+            self.pages
+                .get(slot)
+                .is_none_or(|page| page.keys.is_empty() || page.has_room_for(key))
         })
     }
 
@@ -395,12 +423,18 @@ impl Ledger {
     pub(crate) fn write(&self, key: &Key, slots: &[u16], rows: &mut Rows, now: Now) {
         for slot in slots {
             if let Some(page) = self.pages.get(slot) {
-                rows.insert(
-                    *slot,
-                    codec::json_row(key, *slot, &codec::encode(page), now),
-                );
+                let row = codec::json_row(key, *slot, &codec::encode(page), now);
+                rows.insert(*slot, row);
             }
         }
+    }
+}
+
+/// Returns the revision of the page in `slot`, or 0 if there is none.
+fn stored_revision(rows: &Rows, slot: u16) -> u64 {
+    match rows.get(&slot) {
+        Some(row) => codec::decode_row::<LedgerPage>(row).revision,
+        None => 0,
     }
 }
 

@@ -106,6 +106,7 @@ impl MarkCheck {
         {
             return Some(mark);
         }
+
         if let Some(setter) = &self.setter {
             rows.insert(slot, self.row(setter.clone(), now));
         }
@@ -119,6 +120,7 @@ impl MarkCheck {
             owner: Owner::generate(),
             token: Token(1),
         };
+
         let mut row = Row::released(grant, setter, now);
         match self.condition {
             Condition::Once => {

@@ -37,7 +37,15 @@ pub(super) struct ScheduleNote {
 
 impl ScheduleNote {
     pub(super) fn set_failure(&mut self, at: StoreTime, host: &str, exit: Option<u8>) {
-        (self.failed_at, self.on, self.exit) = (Some(at), Some(host.to_owned()), exit);
+        self.failed_at = Some(at);
+        self.on = Some(host.to_owned());
+        self.exit = exit;
+    }
+
+    pub(super) fn clear_failure(&mut self) {
+        self.failed_at = None;
+        self.on = None;
+        self.exit = None;
     }
 
     /// Returns the JSON, without the host if it would not fit into one column.

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, ROW_CHARS, is_default};
+use super::codec::{self, is_default};
 use super::job_identity::JobIdentity;
 use crate::lock::rules::Rows;
 use crate::lock::{Now, ORIGINS_SLOT};
@@ -83,6 +83,12 @@ pub(super) struct WatchList {
 }
 
 impl WatchList {
+    fn contains(&self, machine: u32) -> bool {
+        self.machines
+            .iter()
+            .any(|watched| watched.machine == machine)
+    }
+
     fn begin(&mut self, due: HostTime) {
         self.due = due;
         self.other = None;
@@ -171,15 +177,19 @@ pub(crate) struct DoubleStart {
 impl Origins {
     /// Returns the origin of the last run, whose job the journal has. Versions before 0.2.2 record none.
     pub(crate) fn origin_of_run(&self, job: &JobIdentity) -> Option<Origin> {
-        let runner = self.runner.filter(|runner| runner.job == job.checksum());
-        runner.map(|runner| runner.origin)
+        self.runner
+            .filter(|runner| runner.job == job.checksum())
+            .map(|runner| runner.origin)
     }
 
     /// Records the origin of a run that begins. `line` is that of its [`Stamp`](super::Stamp).
     pub(crate) fn begin_run(&mut self, origin: Option<Origin>, job: &JobIdentity, line: u32) {
-        if let Some(last) = self.runner.filter(|last| last.line != line) {
+        if let Some(last) = self.runner
+            && last.line != line
+        {
             self.other_line = Some((last.line, last.origin.machine));
         }
+
         let job = job.checksum();
         self.runner = origin.map(|origin| RunOrigin { origin, job, line });
     }
@@ -187,7 +197,7 @@ impl Origins {
     /// Returns whether the last run under a line is known to have been on a machine.
     pub(crate) fn has_run_on(&self, line: u32, machine: u32) -> bool {
         let last_run = self.runner.map(|run| (run.line, run.origin.machine));
-        [last_run, self.other_line].contains(&Some((line, machine)))
+        last_run == Some((line, machine)) || self.other_line == Some((line, machine))
     }
 
     /// Records a start that has not run the job for `due`. Returns the first recorded start of its machine
@@ -202,18 +212,23 @@ impl Origins {
         started: HostTime,
         difference: Difference,
     ) -> Option<Start> {
-        let (list, differs) = (&mut self.watch, difference != Difference::None);
-        let is_own = |watched: &WatchedMachine| watched.machine == origin.machine;
-        if !differs && !list.machines.iter().any(is_own) {
+        let list = &mut self.watch;
+        let differs = difference != Difference::None;
+        if !differs && !list.contains(origin.machine) {
             return None;
         }
+
         if list.due != due {
             list.begin(due);
         }
-        if differs && !list.machines.iter().any(is_own) {
+        if differs && !list.contains(origin.machine) {
             list.admit(origin.machine, difference == Difference::OtherId);
         }
-        let watched = list.machines.iter_mut().find(|watched| is_own(watched))?;
+
+        let watched = list
+            .machines
+            .iter_mut()
+            .find(|watched| watched.machine == origin.machine)?;
         watched.differs |= differs;
         Some(*watched.start.get_or_insert(Start::of(origin, started)))
     }
@@ -250,12 +265,17 @@ impl Origins {
 
     /// Records which preferred host has not begun the run for `due`, if any.
     pub(crate) fn set_absent_favourite(&mut self, host: Option<&str>, due: HostTime) {
-        let known = self.absent_favourite.take();
-        self.absent_favourite = host.map(|host| {
-            let host = String::from_iter(host.chars().take(NAME_MAX));
-            let known = known.filter(|known| known.host == host);
-            known.unwrap_or(AbsentFavourite { host, since: due })
-        });
+        let Some(host) = host else {
+            self.absent_favourite = None;
+            return;
+        };
+
+        let host: String = host.chars().take(NAME_MAX).collect();
+        let since = match &self.absent_favourite {
+            Some(known) if known.host == host => known.since,
+            _ => due,
+        };
+        self.absent_favourite = Some(AbsentFavourite { host, since });
     }
 
     pub(crate) fn read(rows: &Rows) -> Self {
@@ -264,7 +284,7 @@ impl Origins {
 
     /// Writes as much as fits into a row, unless that is stored already.
     pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
-        while codec::encode(&self).chars().count() > ROW_CHARS {
+        while !codec::fits_in_row(&self) {
             if self.watch.machines.pop().is_none() {
                 self.watch = WatchList::default();
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, ROW_CHARS, is_default};
+use super::codec::{self, is_default};
 use super::journal::{Missed, keep_last};
 use super::ledger::Ledger;
 use super::stamp::Stamp;
@@ -137,12 +137,15 @@ impl Repeats {
     pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
         keep_last(&mut self.begun, ENTRIES_MAX);
         keep_last(&mut self.restarts, ENTRIES_MAX);
-        while codec::encode(&self).chars().count() > ROW_CHARS && !self.restarts.is_empty() {
+
+        while !codec::fits_in_row(&self) && !self.restarts.is_empty() {
             self.restarts.remove(0);
         }
-        if codec::encode(&self).chars().count() > ROW_CHARS {
-            (self.preferred, self.edit) = (None, None);
+        if !codec::fits_in_row(&self) {
+            self.preferred = None;
+            self.edit = None;
         }
+
         codec::update_beside_schedule(rows, REPEATS_SLOT, &self, now);
     }
 

@@ -33,9 +33,10 @@ pub(crate) struct Resolution {
 impl Resolution {
     /// Returns the resolution of a job that has had no success since.
     pub(super) fn read(schedule: &ScheduleRow, rows: &Rows) -> Option<Self> {
-        schedule
-            .is_resolved()
-            .then(|| codec::read_beside_schedule(rows, RESOLUTION_SLOT))
+        if !schedule.is_resolved() {
+            return None;
+        }
+        Some(codec::read_beside_schedule(rows, RESOLUTION_SLOT))
     }
 
     /// Lets the times in the schedule's row count again, after they were replaced.
@@ -50,11 +51,16 @@ impl Resolution {
     pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
         // Truncate first, because each iteration of the loop encodes the whole record.
         self.reason = self.reason.chars().take(ROW_CHARS).collect();
-        while codec::encode(&self).chars().count() > ROW_CHARS {
-            if self.reason.pop().or_else(|| self.by.pop()).is_none() {
+        while !codec::fits_in_row(&self) {
+            if !self.reason.is_empty() {
+                self.reason.pop();
+            } else if !self.by.is_empty() {
+                self.by.pop();
+            } else {
                 self.success = None;
             }
         }
+
         codec::update_beside_schedule(rows, RESOLUTION_SLOT, &self, now);
     }
 }

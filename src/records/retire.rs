@@ -5,6 +5,9 @@ use crate::lock::rules::Rows;
 
 /// Removes the schedule, and what `--once` and `--order` remember. Returns whether there was any.
 pub fn retire(rows: &mut Rows) -> bool {
-    let removed = retired_slots().filter_map(|slot| rows.remove(&slot));
-    removed.count() > 0
+    let count_before = rows.len();
+    for slot in retired_slots() {
+        rows.remove(&slot);
+    }
+    rows.len() < count_before
 }

@@ -30,12 +30,11 @@ impl RunDetails {
     }
 
     pub(crate) fn options_without_at_most_once(&self) -> Vec<String> {
-        Vec::from_iter(
-            self.options
-                .iter()
-                .filter(|it| *it != AT_MOST_ONCE)
-                .cloned(),
-        )
+        self.options
+            .iter()
+            .filter(|option| *option != AT_MOST_ONCE)
+            .cloned()
+            .collect()
     }
 
     #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
@@ -46,7 +45,10 @@ impl RunDetails {
     /// Returns `None` if there is nothing to store.
     #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
     pub(crate) fn to_json(&self) -> Option<String> {
-        (!is_default(self)).then(|| super::codec::encode(self))
+        if is_default(self) {
+            return None;
+        }
+        Some(super::codec::encode(self))
     }
 }
 

@@ -92,21 +92,24 @@ impl Failure<'_> {
 impl JobRecords {
     /// Returns the last run that has begun. Versions before 0.2.1 record no beginning.
     pub(crate) fn last_run(&self) -> Option<Run> {
-        let (run, note) = (self.journal.run.as_ref()?, &self.note);
+        let run = self.journal.run.as_ref()?;
+        let note = &self.note;
+
         let is_in_note = note.token == run.token;
         // Before 0.2.3, an interruption is recorded as an end that has used up no try.
         let has_no_result =
             run.ended && is_in_note && !note.attended && !note.done && note.failures == 0;
         let was_not_executed = has_no_result && NOT_EXECUTED.contains(&note.exit);
         let had_job = run.token != self.repeats.unstarted && !was_not_executed;
+
+        let was_stopped = had_job && (has_no_result || run.token == self.repeats.stopped);
         let end = match run.ended {
             false if is_in_note => RecordedRunState::Interrupted,
             false => RecordedRunState::Unrecorded,
-            true if had_job && (has_no_result || run.token == self.repeats.stopped) => {
-                RecordedRunState::Stopped
-            }
+            true if was_stopped => RecordedRunState::Stopped,
             true => RecordedRunState::HasResult,
         };
+
         Some(Run {
             due: run.due,
             started: run.started,
@@ -159,8 +162,12 @@ impl JobRecords {
             // Version 0.1 writes no note, and makes the row when the first run fails.
             self.note.failed_at.unwrap_or(self.since)
         };
-        let (host, exit) = (self.note.on.as_deref(), self.note.exit);
-        Some(Failure { at, host, exit })
+
+        Some(Failure {
+            at,
+            host: self.note.on.as_deref(),
+            exit: self.note.exit,
+        })
     }
 
     /// Returns the last runs with `--at-most-once`, the oldest first.
@@ -171,8 +178,9 @@ impl JobRecords {
     /// Returns whether a host with a fast clock has begun an `--at-most-once` run for `due` that is
     /// too old to be in `only_runs`.
     pub(crate) fn was_begun_ahead_of_time(&self, due: HostTime) -> bool {
-        let ahead = self.repeats.ahead;
-        ahead.is_some_and(|(first, last)| (first..=last).contains(&due))
+        self.repeats
+            .ahead
+            .is_some_and(|(first, last)| (first..=last).contains(&due))
     }
 
     /// Records a run with `--at-most-once` before its job begins. `next_due` returns the due time after
@@ -210,7 +218,9 @@ impl JobRecords {
 
     /// Makes a due time the [last tried one](Self::last_tried_due), before its first run ends.
     pub(crate) fn try_due(&mut self, stamp: Stamp) {
-        (self.note.due, self.note.done, self.note.failures) = (Some(stamp), false, 0);
+        self.note.due = Some(stamp);
+        self.note.done = false;
+        self.note.failures = 0;
     }
 
     pub(crate) fn use_up_try(&mut self) {
@@ -228,10 +238,13 @@ impl JobRecords {
         now: StoreTime,
     ) {
         let token = entry.grant.token.0;
-        if let Some(run) = self.journal.run.as_mut().filter(|run| run.token == token) {
+        if let Some(run) = &mut self.journal.run
+            && run.token == token
+        {
             // A person may stop their own runs as often as they like.
             run.ended = end_cause != JobEndCause::Interrupted || is_manual;
         }
+
         match end_cause {
             JobEndCause::NeverBegan => {
                 self.repeats.begun.retain(|run| run.start != start);
@@ -241,11 +254,14 @@ impl JobRecords {
             JobEndCause::Cancelled => self.repeats.cancelled = token,
             JobEndCause::Interrupted | JobEndCause::Finished => {}
         }
+
         let note = &mut self.note;
-        (note.token, note.attended) = (token, is_manual);
+        note.token = token;
+        note.attended = is_manual;
         if entry.succeeded() {
-            (note.done, note.took) = (true, Some(to_millis(entry.held)));
-            (note.failed_at, note.on, note.exit) = (None, None, None);
+            note.done = true;
+            note.took = Some(to_millis(entry.held));
+            note.clear_failure();
             self.journal.last_due = Some(due);
         } else {
             note.set_failure(now, &entry.claimant.host, entry.status);
@@ -254,17 +270,21 @@ impl JobRecords {
 
     /// Records the end of a run that could not do so itself.
     pub(crate) fn finish_dead_run(&mut self, run: &Run, now: StoreTime) {
-        (self.note.token, self.note.attended) = (run.token.0, false);
+        self.note.token = run.token.0;
+        self.note.attended = false;
         self.note.set_failure(now, &run.job.host, None);
     }
 
     /// Returns the last restarts. Before 0.2.3, a restart is recorded only in the journal.
     pub(crate) fn restarts(&self) -> Vec<Restart> {
         let mut restarts = self.repeats.restarts.clone();
-        let known = restarts.last().map(|restart| restart.due);
-        let records = self.journal.dues.iter();
-        for record in records.filter(|record| record.deaths > 0 && Some(record.stamp.at) > known) {
+        let last_known = restarts.last().map(|restart| restart.due);
+
+        for record in &self.journal.dues {
             let due = record.stamp.at;
+            if record.deaths == 0 || Some(due) <= last_known {
+                continue;
+            }
             let run = self.journal.run.as_ref().filter(|run| run.due == due);
             restarts.push(Restart {
                 due,
@@ -273,6 +293,7 @@ impl JobRecords {
                 ..Restart::default()
             });
         }
+
         restarts.sort_by_key(|restart| restart.due);
         restarts
     }
@@ -290,6 +311,7 @@ impl JobRecords {
         if is_manual && restarts.iter().any(|it| it.due == run.due && it.is_limited) {
             return;
         }
+
         restarts.retain(|earlier| earlier.due != run.due);
         restarts.push(Restart {
             due: run.due,

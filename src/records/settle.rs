@@ -14,17 +14,12 @@ use crate::system::moment::{HostTime, StoreTime};
 /// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes the
 /// last success. An unscheduled one settles only a due time that a scheduled run has already tried.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
-    let stored_period = ScheduleRow::read(rows).map(|row| {
-        let interval = Resolution::read(&row, rows).and_then(|resolution| resolution.interval);
-        // A failure leaves the resolution in force, and with it the row's shorter period.
-        let interval = interval.filter(|_| entry.succeeded());
-        interval.map_or(row.period(), Duration::from_millis)
-    });
-    let Some(period) = entry.every.or(stored_period) else {
+    let Some(period) = entry.every.or(stored_period(rows, entry)) else {
         return;
     };
     let mut row = ScheduleRow::after_run(rows, entry, now);
     row.set_period(period);
+
     let mut note = row.note();
     // A success after the last scheduled run also satisfies the due time which that run tried.
     let is_later_run = entry.grant.token.0 > note.token;
@@ -32,7 +27,19 @@ pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
         note.done = true;
         row.set_note(note);
     }
+
     row.write(rows);
+}
+
+/// Returns the period that the schedule keeps if the run in `entry` has no `--every`.
+fn stored_period(rows: &Rows, entry: &Entry) -> Option<Duration> {
+    let row = ScheduleRow::read(rows)?;
+    let real_interval = Resolution::read(&row, rows).and_then(|resolution| resolution.interval);
+    match real_interval {
+        Some(millis) if entry.succeeded() => Some(Duration::from_millis(millis)),
+        // A failure leaves the resolution in force, and with it the row's shorter period.
+        _ => Some(row.period()),
+    }
 }
 
 /// The due time that a person resolves, and why.
@@ -66,10 +73,12 @@ impl JobRecords {
             last_due: resolved.last_due,
         };
         resolution.write(rows, now);
+
         let mut row = row.resolved(now);
         if resolved.is_interval {
             row.set_period(self.interval_for_earlier_versions(resolved.since, now.store_time()));
         }
+
         self.note = ScheduleNote {
             token: self.note.token,
             due: Some(resolved.due),

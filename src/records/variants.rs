@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::codec::{self, ROW_CHARS, is_default};
+use super::codec::{self, is_default};
 use super::job_identity::JobIdentity;
 use super::ledger::Ledger;
 use crate::lock::rules::Rows;
@@ -104,20 +104,23 @@ impl Variants {
             Commands::Ids(ids) => (&mut self.by_id, BY_ID_MAX, ids),
             Commands::Texts(texts) => (&mut self.by_text, BY_TEXT_MAX, texts),
         };
+
         for command in commands {
             if let Some(known) = list.iter_mut().find(|known| known.command == command) {
                 known.last = due;
             } else if list.len() < room {
-                let (first, last) = (due, due);
                 list.push(Variant {
                     command,
-                    first,
-                    last,
+                    first: due,
+                    last: due,
                 });
             }
         }
-        let of_due_time = list.iter().filter(|variant| variant.last == due);
-        of_due_time.map(|variant| variant.first).collect()
+
+        list.iter()
+            .filter(|variant| variant.last == due)
+            .map(|variant| variant.first)
+            .collect()
     }
 
     /// Keeps the commands whose last due time `is_recent`, and returns whether any is left.
@@ -129,8 +132,8 @@ impl Variants {
 
     /// Returns the last due time at which any commands have differed.
     pub(crate) fn last_seen(&self) -> Option<HostTime> {
-        let by_text = self.by_text.iter().map(|variant| variant.last);
-        by_text.chain(self.last_seen_by_id()).max()
+        let by_text = self.by_text.iter().map(|variant| variant.last).max();
+        by_text.max(self.last_seen_by_id())
     }
 
     /// Like `last_seen`, but only for commands that differ in more than a date or a long number.
@@ -157,7 +160,8 @@ impl Variants {
             ..Suspicion::default()
         });
         if suspicion.last != due {
-            (suspicion.last, suspicion.jobs) = (due, jobs);
+            suspicion.last = due;
+            suspicion.jobs = jobs;
         }
         suspicion.count = suspicion.count.max(count);
     }
@@ -166,8 +170,11 @@ impl Variants {
     pub(crate) fn claim_printing(&mut self, started: HostTime) -> Option<Suspicion> {
         let suspicion = self.suspicion.as_mut()?;
         // A repeated call finds its own start recorded, and gets the same answer again.
-        let prints = *suspicion.printed.get_or_insert(started) == started;
-        prints.then(|| suspicion.clone())
+        let printed_by = *suspicion.printed.get_or_insert(started);
+        if printed_by != started {
+            return None;
+        }
+        Some(suspicion.clone())
     }
 
     pub(crate) fn read(rows: &Rows) -> Self {
@@ -177,7 +184,7 @@ impl Variants {
     /// Writes the record unless it is stored already. If it does not fit, the examples lose their
     /// commands and schemas.
     pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
-        if codec::encode(&self).chars().count() > ROW_CHARS
+        if !codec::fits_in_row(&self)
             && let Some(suspicion) = &mut self.suspicion
         {
             for job in &mut suspicion.jobs {
