@@ -45,6 +45,7 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
         Some(version) if !version.contains("MariaDB") => MYSQL,
         _ => MARIADB,
     };
+
     let doing = "p.info, CONCAT('(', LOWER(p.command), ')')";
     let rows = format!(
         "SELECT DISTINCT b.trx_mysql_thread_id, p.user, p.host, \
@@ -56,6 +57,7 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
         "SELECT DISTINCT p.id, p.user, p.host, p.time, COALESCE({doing}) FROM {} p JOIN {}",
         views.sessions, views.tables
     );
+
     let mut lines = Vec::new();
     let mut lacking = Vec::new();
     for (query, needs) in [(rows, "the PROCESS privilege"), (tables, views.tables_need)] {
@@ -64,6 +66,7 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
             None => lacking.push(needs),
         }
     }
+
     if lines.is_empty() && !lacking.is_empty() {
         let text = format!("to see them, the account needs {}", lacking.join(" and "));
         return Err(StoreError::Denied(text));
@@ -72,7 +75,7 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
 }
 
 fn describe(row: &TextRow) -> String {
-    let text = |column| quote(row.at(column).unwrap_or("?"));
-    let [thread, user, host, seconds, statement] = std::array::from_fn(text);
+    let [thread, user, host, seconds, statement] =
+        std::array::from_fn(|column| quote(row.at(column).unwrap_or("?")));
     format!("thread {thread} of {user}@{host}, for {seconds} s: {statement}")
 }

@@ -125,30 +125,37 @@ impl ClientCanceller {
             call: self.limit,
         };
         let mut second = connect::log_in(&self.database, &dial).ok()?;
+
         // A server closes a connection as soon as it receives the KILL, but may still
         // execute the statement. The client's next step, such as removing what the
         // statement left, must come after that: the client cannot give up the
         // connection until this lock is released.
         let guard = self.activity.packet();
-        let is_same =
-            |latest: &&SentPacket| latest.number == first.number && latest.peer == first.peer;
-        let packet = guard.as_deref().filter(is_same)?;
+        let packet = guard.as_deref()?;
+        if packet.number != first.number || packet.peer != first.peer {
+            return None;
+        }
+
         let until = clock::now() + KILL_TIMEOUT;
         let mut query = session::SHOW_SESSIONS.to_owned();
         let mut has_killed = false;
         while clock::now() < until {
             second.call = until - clock::now();
-            let mut sessions = second.query(&query).ok()?.pop()?.rows.into_iter();
-            let row = sessions.find(|row| row.at(0) == Some(&packet.number.to_string()))?;
+            let sessions = second.query(&query).ok()?.pop()?.rows;
+            let row = sessions
+                .iter()
+                .find(|row| row.at(0) == Some(&packet.number.to_string()))?;
             if !has_killed && packet.has_ended.load(SeqCst) {
                 return None;
             }
-            query = if packet.is_at(row.at(7)) {
+
+            let current_statement = row.at(7);
+            if packet.is_at(current_statement) {
                 has_killed = true;
-                session::kill(packet.number)
+                query = session::kill(packet.number);
             } else {
-                session::show_sessions_again()
-            };
+                query = session::show_sessions_again();
+            }
         }
         Some(())
     }

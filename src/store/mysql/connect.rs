@@ -19,6 +19,7 @@ pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connec
             Peer::Socket(ref path) => by_port(database, dial, path, &failure).ok_or(failure),
         })
     })?;
+
     if let Some(report) = &mut dialer.report {
         report.to = connection.peer.to_string();
         report.encrypted = connection.packets.is_encrypted();
@@ -27,12 +28,13 @@ pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connec
 }
 
 pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
-    let greeted = Packets::greet(dial.open_plain()?, dial);
-    let (packets, greeting) = greeted.map_err(|error| at_login(&error, dial.server, false))?;
+    let (packets, greeting) = Packets::greet(dial.open_plain()?, dial)
+        .map_err(|error| at_login(&error, dial.server, false))?;
     if is_vitess(&greeting.server_version_str()) {
         let why = "is Vitess, which cannot parse dblock's statements; use MySQL or MariaDB";
         return Err(StoreError::Denied(format!("{} {why}", dial.server)).into());
     }
+
     let encrypted = packets.is_encrypted();
     Connection::log_in(packets, &greeting, database, dial)
         .map_err(|error| at_login(&error, dial.server, encrypted))
@@ -53,14 +55,11 @@ fn by_usual_socket(
     dial: &Dial<'_>,
     mut failure: Failure,
 ) -> Result<Connection, Failure> {
-    // Any user can listen in /tmp and ask for the password. System accounts are below 1000.
-    let is_trusted = |owner| owner < 1000 || owner == nix::unistd::geteuid().as_raw();
-    let is_there =
-        |path: &&String| fs::symlink_metadata(path).is_ok_and(|file| is_trusted(file.uid()));
-    let path = database.sockets.iter().find(is_there);
+    let path = database.sockets.iter().find(|path| has_trusted_owner(path));
     let (Some(path), Peer::Address(_, address)) = (path, &dial.peer) else {
         return Err(failure);
     };
+
     let peer = Peer::Socket(path.to_owned());
     let port = address.port();
     let has_port = format!("SELECT 1 FROM DUAL WHERE @@port = {port} AND @@skip_networking = 0");
@@ -71,10 +70,20 @@ fn by_usual_socket(
     {
         return Ok(connection);
     }
+
     if let StoreError::Denied(text) | StoreError::Unreachable(text) = &mut failure.error {
         *text += &format!("; for the server on this host's socket, set socket={path} in the URL");
     }
     Err(failure)
+}
+
+/// Returns whether a socket exists and belongs to this user or to a system account, whose ids are
+/// below 1000. Any other user could listen in /tmp and ask for the password.
+fn has_trusted_owner(path: &str) -> bool {
+    let Ok(file) = fs::symlink_metadata(path) else {
+        return false;
+    };
+    file.uid() < 1000 || file.uid() == nix::unistd::geteuid().as_raw()
 }
 
 /// Falls back to TCP in two cases: the login over the socket was refused, and the server behind the
@@ -94,6 +103,7 @@ fn by_port(
     if !may_use_port {
         return None;
     }
+
     let loopback = [
         IpAddr::from(Ipv4Addr::LOCALHOST),
         Ipv6Addr::LOCALHOST.into(),
@@ -102,9 +112,12 @@ fn by_port(
         let peer = Peer::Address("localhost".to_owned(), (address, port.number).into());
         log_in(database, &Dial { peer, ..*dial }).ok()
     })?;
+
     if socket.is_some() {
-        let own: String = connection.query("SELECT @@socket").ok()?.pop()?.cell(0)?;
-        return (fs::canonicalize(own).ok() == socket).then_some(connection);
+        let reported: String = connection.query("SELECT @@socket").ok()?.pop()?.cell(0)?;
+        if fs::canonicalize(reported).ok() != socket {
+            return None;
+        }
     }
     Some(connection)
 }

@@ -49,50 +49,31 @@ pub(super) struct Port {
 
 impl Database {
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
-        let name = fields.get(Field::Database);
-        let name = name.ok_or_else(|| URL.missing(Field::Database))?;
+        let name = fields
+            .get(Field::Database)
+            .ok_or_else(|| URL.missing(Field::Database))?;
         let locks_row = match fields.get(Field::Lock) {
             None => false,
             Some("row") => true,
             Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'row', if it is given")),
         };
+
         let is_localhost =
             fields.get(Field::Host) == Some("localhost") && fields.get(Field::Protocol).is_none();
-        // Debian's files name a socket even on hosts without a server, and released versions
-        // reach `localhost` over TCP if TLS is required.
-        let source = |field| fields.origin(field)?.split(", line ").next();
-        let tls_on_socket = !is_localhost || source(Field::Host) == source(Field::Socket);
         let sockets = match fields.get(Field::Socket) {
             _ if !is_localhost => Vec::new(),
             Some(named) => vec![named.to_owned()],
             None => USUAL_SOCKETS.map(str::to_owned).into(),
         };
-        // A socket needs no TLS, so TLS settings that are meant for other servers must not turn it
-        // on.
-        let mut plain = fields.clone();
-        for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
-            plain.remove(extra);
-        }
-        let has_socket = matches!(
-            ServerAddress::new(fields, false, &URL),
-            Ok(ServerAddress::Socket(_))
-        );
-        let asks_for_tls = fields.has(Field::SslMode) || fields.has(Field::SslCa);
-        let relevant = if has_socket && !asks_for_tls {
-            &plain
-        } else {
-            fields
-        };
-        let server = Server::new(relevant, &URL, tls_on_socket)?;
-        let is_tls_on_socket = matches!(server.address, ServerAddress::Socket(_))
-            && server.tls.is_required()
-            && fields.get(Field::Protocol).is_none();
-        let named = fields.get(Field::Port).and_then(parse_port);
+
+        // Debian's files name a socket even on hosts without a server, and released versions
+        // reach `localhost` over TCP if TLS is required.
+        let tls_on_socket =
+            !is_localhost || source(fields, Field::Host) == source(fields, Field::Socket);
+        let server = Server::new(&without_unneeded_tls(fields), &URL, tls_on_socket)?;
+
         Ok(Self {
-            port: is_tls_on_socket.then_some(Port {
-                number: named.unwrap_or(URL.port),
-                is_named: named.is_some(),
-            }),
+            port: fallback_port(fields, &server),
             server,
             name: name.to_owned(),
             sockets,
@@ -100,4 +81,42 @@ impl Database {
             locks_row,
         })
     }
+}
+
+/// Returns where a field was set. Two lines of one file count as the same source.
+fn source(fields: &Fields, field: Field) -> Option<&str> {
+    fields.origin(field)?.split(", line ").next()
+}
+
+/// A socket needs no TLS, so TLS settings that are meant for other servers must not turn it on.
+fn without_unneeded_tls(fields: &Fields) -> Fields {
+    let has_socket = matches!(
+        ServerAddress::new(fields, false, &URL),
+        Ok(ServerAddress::Socket(_))
+    );
+    let asks_for_tls = fields.has(Field::SslMode) || fields.has(Field::SslCa);
+
+    let mut relevant = fields.clone();
+    if has_socket && !asks_for_tls {
+        for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
+            relevant.remove(extra);
+        }
+    }
+    relevant
+}
+
+/// See [`Database::port`].
+fn fallback_port(fields: &Fields, server: &Server) -> Option<Port> {
+    let is_tls_on_socket = matches!(server.address, ServerAddress::Socket(_))
+        && server.tls.is_required()
+        && fields.get(Field::Protocol).is_none();
+    if !is_tls_on_socket {
+        return None;
+    }
+
+    let named = fields.get(Field::Port).and_then(parse_port);
+    Some(Port {
+        number: named.unwrap_or(URL.port),
+        is_named: named.is_some(),
+    })
 }

@@ -22,14 +22,16 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         database: database.name.clone(),
         // Valid in any database and `sql_mode`.
         table: format!("`{}`.dblock_lock", database.name.replace('`', "``")),
-        schema: |server, database| match server.address {
-            ServerAddress::Socket(_) => {
-                schema::script(database, server.user.as_deref(), "localhost")
-            }
-            ServerAddress::Hosts(_) => schema::script(database, server.user.as_deref(), "%"),
+        schema: |server, database| {
+            let client_host = match server.address {
+                ServerAddress::Socket(_) => "localhost",
+                ServerAddress::Hosts(_) => "%",
+            };
+            schema::script(database, server.user.as_deref(), client_host)
         },
         fence: locks::fence,
     };
+
     let all = database.server.clone();
     let capabilities = DRIVER.capabilities;
     let mut endpoint = ServerEndpoint::new("mysql", all, capabilities, move |server, limits| {

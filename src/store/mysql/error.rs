@@ -66,6 +66,7 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
             "{server} sent an invalid response; check any proxy in between"
         ));
     };
+
     let why = match cause.kind() {
         _ if is_timeout(cause) => return net::lost(server, cause),
         ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe | ErrorKind::Other => "it was closed",
@@ -83,6 +84,7 @@ fn refusal(sent: &MySqlError, server: &Server) -> StoreError {
     let text = format!("{} ({})", quote(&sent.message), sent.code);
     let says = |what| format!("{server} {what}: {text}; {advice}");
     let tables = |what| Schema(format!("the tables {what}: {text}; {advice}"));
+
     match (meaning, sent.code) {
         (Meaning::Again | Meaning::Held, _) => Transient(says("reports a temporary error")),
         (Meaning::Unknown, _) => Unavailable(says("failed")),
@@ -114,6 +116,7 @@ pub(super) fn at_login(error: &Error, server: &Server, encrypted: bool) -> Failu
         Some(1040 | 1203 | 1226) => FailureKind::Full,
         _ => stream_error(error).map_or(FailureKind::Other, FailureKind::of),
     };
+
     let error = match in_handshake(error, server).unwrap_or_else(|| classify(error, server)) {
         Unavailable(text) => Unreachable(text),
         Denied(text) if code == Some(ACCESS_DENIED) => {
@@ -133,6 +136,7 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
         "the service at {server} does not speak the classic MySQL protocol, whose port is usually \
          3306"
     ));
+
     Some(match error {
         Error::DriverError(PacketOutOfSync | Protocol41NotSet | UnexpectedPacket) => foreign,
         Error::IoError(_) => foreign,
@@ -153,8 +157,10 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
         }
         // To hide whether an account exists, MySQL names a plugin even for an unknown account.
         Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) => {
-            let account = server.user.as_ref().map(|name| format!(" '{name}'"));
-            let account = account.unwrap_or_default();
+            let account = match &server.user {
+                Some(name) => format!(" '{name}'"),
+                None => String::new(),
+            };
             let plugin = quote(plugin);
             Denied(format!(
                 "cannot log in to {server}: the account{account} does not exist, or uses the \
@@ -176,10 +182,13 @@ fn password_advice(server: &Server, encrypted: bool) -> String {
     let Some(password) = &server.password else {
         return String::new();
     };
-    let requirement = match (password.oddity(), &server.address, encrypted) {
-        (Some(oddity), ..) => return format!("; the given password {oddity}"),
-        (_, ServerAddress::Hosts(_), false) => "TLS (ssl-mode)",
-        (_, ServerAddress::Socket(_), false) => "TLS (ssl-mode=required)",
+    if let Some(oddity) = password.oddity() {
+        return format!("; the given password {oddity}");
+    }
+
+    let requirement = match server.address {
+        ServerAddress::Hosts(_) if !encrypted => "TLS (ssl-mode)",
+        ServerAddress::Socket(_) if !encrypted => "TLS (ssl-mode=required)",
         _ if !server.tls.has_identity() => "a client certificate (ssl-cert, ssl-key)",
         _ => return "; check the user and the password".to_owned(),
     };

@@ -4,7 +4,7 @@ use super::client::ReconnectingClient;
 use super::doctor;
 use super::facts::{COUNTERS, Member, NEEDED, READ_ONLY, ServerFacts, Unusable, VARIABLES, Values};
 use super::schema::{self, HISTORY, LOCKS};
-use crate::store::sql::{self, SqlClient, StatementResult, Tables as _, TextRow};
+use crate::store::sql::{self, SqlClient, StatementResult, Tables as _};
 use crate::store::{Finding, Result, StoreError};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
@@ -36,12 +36,15 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     if facts.has_lost_its_cluster() || !facts.can_lock() {
         return Ok(findings);
     }
+
     let found = schema::inspect(client)
         .and_then(|_| schema::check_tokens(client))
         .and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
     findings.push(sql::schema_finding(found)?);
-    findings.extend(is_usable.then(|| client.growth()).flatten());
+    if is_usable && let Some(growth) = client.growth() {
+        findings.push(growth);
+    }
     Ok(findings)
 }
 
@@ -60,9 +63,13 @@ pub(super) fn show_global(kind: &str, names: &[&str]) -> String {
 
 /// Reads the answers to [`show_global`].
 pub(super) fn read_global(answers: &[StatementResult]) -> Values {
-    let pair = |row: &TextRow| Some((row.at(0)?.to_lowercase(), row.at(1)?.to_owned()));
-    let rows = answers.iter().flat_map(|answer| &answer.rows);
-    rows.filter_map(pair).collect()
+    let mut values = Values::new();
+    for row in answers.iter().flat_map(|answer| &answer.rows) {
+        if let (Some(name), Some(value)) = (row.at(0), row.at(1)) {
+            values.insert(name.to_lowercase(), value.to_owned());
+        }
+    }
+    values
 }
 
 /// Collects the facts that the account may read.
@@ -78,18 +85,18 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
     if facts.has_lost_its_cluster() {
         return Ok(facts);
     }
-    let mut session = || client.ask("SELECT CONNECTION_ID(), @@hostname");
-    let identity = |answer: StatementResult| [0, 1].map(|column| answer.cell::<String>(column));
-    facts.changes_sessions = identity(session()?) != identity(session()?);
-    let mut count = |rows: &str| {
-        let answer = client.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"));
-        answer.map(|answer| answer.unwrap_or_default().cell(0).unwrap_or(0_u64))
-    };
+
+    let first_session = identify_session(client)?;
+    facts.changes_sessions = identify_session(client)? != first_session;
+
     // An account without PROCESS sees no replicas.
-    let replicas = |sessions| format!("{sessions} AS sessions WHERE command LIKE 'Binlog Dump%'");
-    facts.replicas = count(&replicas(SESSIONS))?.max(count(&replicas(SESSIONS_OF_MYSQL))?);
-    facts.triggers = count(TRIGGERS)?;
-    facts.foreign_keys = count(FOREIGN_KEYS)?;
+    for sessions in [SESSIONS, SESSIONS_OF_MYSQL] {
+        let replicas = format!("{sessions} AS sessions WHERE command LIKE 'Binlog Dump%'");
+        facts.replicas = facts.replicas.max(count_visible(client, &replicas)?);
+    }
+    facts.triggers = count_visible(client, TRIGGERS)?;
+    facts.foreign_keys = count_visible(client, FOREIGN_KEYS)?;
+
     if has_groups && let Some(answer) = client.ask_if_possible(MEMBER)? {
         facts.member = answer.cell(0).map(|state| Member {
             state,
@@ -101,6 +108,18 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
     facts.global_privileges = global_privileges(client)?;
     privileges(client, &mut facts)?;
     Ok(facts)
+}
+
+/// Returns the connection id and the host name of the session that answers.
+fn identify_session(client: &mut ReconnectingClient) -> Result<[Option<String>; 2]> {
+    let answer = client.ask("SELECT CONNECTION_ID(), @@hostname")?;
+    Ok([answer.cell(0), answer.cell(1)])
+}
+
+/// Counts rows. Returns 0 if that is not possible, for example without the privilege.
+fn count_visible(client: &mut ReconnectingClient, rows: &str) -> Result<u64> {
+    let answer = client.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"))?;
+    Ok(answer.and_then(|answer| answer.cell(0)).unwrap_or(0))
 }
 
 /// Returns whether the server applies another's commits, if the account may see that.
@@ -159,6 +178,7 @@ fn privileges(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Resul
             }
             Err(error) => return Err(error),
         };
+
         if facts.unusable.iter().all(|known| known.table != table) {
             facts.unusable.push(Unusable { table, why, grant });
         }
@@ -176,17 +196,23 @@ fn privilege_checks(is_mariadb: bool) -> Vec<(&'static str, String)> {
     } else {
         (&tables[1..], "")
     };
-    let checks = tables.iter().flat_map(|&table| {
+
+    let mut checks = Vec::new();
+    for &table in tables {
         let statements = [
             format!("SELECT * FROM {table}"),
             format!("INSERT INTO {table} SELECT * FROM {table}"),
             format!("UPDATE {table} SET lock_key=lock_key WHERE lock_key=''"),
             format!("DELETE FROM {table} WHERE lock_key=''"),
         ];
-        statements.map(|statement| (table, format!("{at_once}EXPLAIN {statement}")))
-    });
+        for statement in statements {
+            checks.push((table, format!("{at_once}EXPLAIN {statement}")));
+        }
+    }
+
     let meta = format!("{at_once}EXPLAIN SELECT * FROM dblock_meta");
-    checks.chain([("dblock_meta", meta)]).collect()
+    checks.push(("dblock_meta", meta));
+    checks
 }
 
 /// Returns the GRANT on a table for the account that the server has matched to the login.
@@ -194,9 +220,10 @@ fn grant(table: &str, login: &StatementResult) -> Option<String> {
     let database: String = login.cell(0)?;
     let account: String = login.cell(1)?;
     let (user, host) = account.rsplit_once('@')?;
-    let script = schema::script(&database, Some(user), host);
-    let name = format!(".{table} TO ");
-    let mut lines = script.lines();
-    let line = lines.find(|line| line.starts_with("GRANT ") && line.contains(&name));
-    line.map(str::to_owned)
+
+    let on_table = format!(".{table} TO ");
+    schema::script(&database, Some(user), host)
+        .lines()
+        .find(|line| line.starts_with("GRANT ") && line.contains(&on_table))
+        .map(str::to_owned)
 }

@@ -73,8 +73,9 @@ impl ServerFacts {
 
     /// Returns whether the account can use the [`NEEDED`] tables, as far as is known.
     pub(super) fn can_lock(&self) -> bool {
-        let mut unusable = self.unusable.iter();
-        unusable.all(|unusable| !NEEDED.contains(&unusable.table))
+        self.unusable
+            .iter()
+            .all(|unusable| !NEEDED.contains(&unusable.table))
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
@@ -91,8 +92,8 @@ impl ServerFacts {
 
     pub(super) fn is_older_than(&self, release: [u32; 2]) -> bool {
         let version = self.get("version").unwrap_or_default();
-        let numbers = version.split(|c: char| !c.is_ascii_digit());
-        numbers
+        version
+            .split(|c: char| !c.is_ascii_digit())
             .map(|number| number.parse().unwrap_or(0))
             .lt(release)
     }

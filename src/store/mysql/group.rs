@@ -47,22 +47,41 @@ impl Group {
     /// or fails to abort the packet. A separate query would cost servers without a group a round
     /// trip.
     pub(super) fn settings(self, need: GroupNeed, mode: String) -> (String, String) {
-        let level = |value| format!(", group_replication_consistency={value}");
-        let if_online = || format!("IF({ONLINE_CHECK} IS NULL,'{HAS_GROUP}',{mode})");
-        // MariaDB skips the comment.
-        let unless =
-            |condition: &str| format!("IF(0 /*!80016 OR {condition} */,'{HAS_GROUP}',{mode})");
+        (
+            self.checked_mode(need, mode),
+            self.consistency_setting(need),
+        )
+    }
+
+    fn checked_mode(self, need: GroupNeed, mode: String) -> String {
         match (self, need) {
-            (Self::Unsupported, _) | (Self::Unlikely, GroupNeed::Nothing) => (mode, String::new()),
+            (Self::Unsupported, _) | (_, GroupNeed::Nothing) => mode,
             // A read-only server refuses the write itself, and callers know that error.
-            (Self::Unlikely, GroupNeed::Online) => (
-                unless(&format!("NOT @@global.super_read_only AND {IS_MEMBER}")),
-                String::new(),
-            ),
-            (Self::Unlikely, GroupNeed::Latest) => (unless(IS_MEMBER), String::new()),
-            (Self::Member, GroupNeed::Nothing) => (mode, level("DEFAULT")),
-            (Self::Member, GroupNeed::Online) => (if_online(), level("DEFAULT")),
-            (Self::Member, GroupNeed::Latest) => (if_online(), level(WAITING_LEVEL)),
+            (Self::Unlikely, GroupNeed::Online) => {
+                let is_writable_member = format!("NOT @@global.super_read_only AND {IS_MEMBER}");
+                mode_unless(&mode, &is_writable_member)
+            }
+            (Self::Unlikely, GroupNeed::Latest) => mode_unless(&mode, IS_MEMBER),
+            (Self::Member, GroupNeed::Online | GroupNeed::Latest) => {
+                format!("IF({ONLINE_CHECK} IS NULL,'{HAS_GROUP}',{mode})")
+            }
         }
     }
+
+    fn consistency_setting(self, need: GroupNeed) -> String {
+        if self != Self::Member {
+            return String::new();
+        }
+        let level = match need {
+            GroupNeed::Nothing | GroupNeed::Online => "DEFAULT",
+            GroupNeed::Latest => WAITING_LEVEL,
+        };
+        format!(", group_replication_consistency={level}")
+    }
+}
+
+/// Yields `mode`, or the invalid mode [`HAS_GROUP`] if `condition` holds.
+/// MariaDB skips the comment.
+fn mode_unless(mode: &str, condition: &str) -> String {
+    format!("IF(0 /*!80016 OR {condition} */,'{HAS_GROUP}',{mode})")
 }

@@ -43,39 +43,43 @@ pub(super) fn writer_exclusion(request: &Request) -> Option<WriterExclusion> {
     if !request.terms.is_shared() || !is_for_a_job(request) {
         return None;
     }
+
     let key = &request.key;
     let exclusive_slot = 0;
     let row = SQL.of_slot(key, exclusive_slot);
+
     let is_live = format!("{row} AND state IN ('held','revoked') AND expire_at>{NOW}");
-    let inserted = format!("{row} AND owner_id=''");
-    // A cluster finds conflicts only between rows that have changed.
+    let has_no_writer = format!("SELECT 1-COUNT(*) FROM dblock_lock WHERE {is_live}");
+
+    // A cluster finds conflicts only between rows that have changed. So the first statement
+    // inserts the row or counts a renewal, and the other two take that back.
     let lock = lock_row(key, exclusive_slot, "renewals=renewals+1");
+    let undo_insert = SQL.delete_locks(&format!("{row} AND owner_id=''"));
     // The first statement may have been rolled back: see `IS_IN_TRANSACTION`.
-    let undo = format!("UPDATE dblock_lock SET renewals=renewals-1 WHERE {row} AND renewals>0");
+    let undo_renewal =
+        format!("UPDATE dblock_lock SET renewals=renewals-1 WHERE {row} AND renewals>0");
+
     Some(WriterExclusion {
-        check: assertion(
-            "free",
-            &format!("SELECT 1-COUNT(*) FROM dblock_lock WHERE {is_live}"),
-        ),
-        statements: [lock, SQL.delete_locks(&inserted), undo],
+        check: assertion("free", &has_no_writer),
+        statements: [lock, undo_insert, undo_renewal],
     })
 }
 
 /// Returns the statements of a transaction that takes a slot if it is free. They hold one row
 /// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
 pub(super) fn take(request: &Request, success: Success, missing: &Missing) -> [String; 3] {
-    let key = &request.key;
-    let slot = request.slot;
+    let lock = lock_row(&request.key, request.slot, "slot=slot");
+
+    let row = SQL.of_slot(&request.key, request.slot);
     let is_free = SQL.is_free(success == Success::Keep);
-    let clear = format!("{} AND {is_free} LIMIT 1", SQL.of_slot(key, slot));
+    let delete_if_free = SQL.delete_locks(&format!("{row} AND {is_free} LIMIT 1"));
+
     // The lease's token is the next number of the counter, drawn under the lock of the row.
     let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
     lease.push(acquired_now());
-    [
-        lock_row(key, slot, "slot=slot"),
-        SQL.delete_locks(&clear),
-        ReconnectingClient::insert_once(lease),
-    ]
+    let insert = ReconnectingClient::insert_once(lease);
+
+    [lock, delete_if_free, insert]
 }
 
 fn acquired_now() -> Assignment {

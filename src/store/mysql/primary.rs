@@ -57,7 +57,9 @@ impl PrimarySearch {
         self.failures
             .retain(|host, _| !self.replicas.contains(host));
         dialer.leave_read_only();
-        if self.replicas.len() + self.failures.len() < dialer.server.address.count() {
+
+        let hosts_tried = self.replicas.len() + self.failures.len();
+        if hosts_tried < dialer.server.address.count() {
             return Ok(());
         }
         Err(NoPrimary {

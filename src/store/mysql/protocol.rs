@@ -77,17 +77,20 @@ impl Packets {
             capabilities: CapabilityFlags::empty(),
             is_trial: false,
         };
+
         let packet = packets.read()?;
         // The library's arithmetic overflows on these lengths of the challenge.
-        if let Some(128..=135) = packet.iter().skip(1).skip_while(|byte| **byte != 0).nth(21) {
+        if let Some(128..=135) = challenge_length(&packet) {
             return Err(DriverError::UnexpectedPacket.into());
         }
         let greeting: HandshakePacket<'_> = ParseBuf(&packet).parse(())?;
+
         let offered = greeting.capabilities();
         packets.capabilities = offered & CAPABILITIES;
         if !offered.contains(CapabilityFlags::CLIENT_PROTOCOL_41) {
             return Err(DriverError::Protocol41NotSet.into());
         }
+
         let tls = &dial.server.tls;
         packets.is_trial = tls.allows_trial
             && dial.server.password().is_some_and(|text| !text.is_empty())
@@ -110,6 +113,7 @@ impl Packets {
         if !read.is_empty() {
             return Err(DriverError::PacketOutOfSync.into());
         }
+
         stream.set_tls(client);
         self.framed = MySyncFramed::construct(read, written, codec, stream);
         Ok(self)
@@ -122,8 +126,9 @@ impl Packets {
     /// Returns the server's certificate if TLS has not verified it.
     fn unverified(&self) -> Option<&[u8]> {
         let der = self.framed.get_ref().certificate().unwrap_or_default();
-        (self.is_trial && Certificate::new(der).is_none_or(|read| read.is_self_issued()))
-            .then_some(der)
+        let is_unverified =
+            self.is_trial && Certificate::new(der).is_none_or(|read| read.is_self_issued());
+        is_unverified.then_some(der)
     }
 
     /// Reads a packet, and returns an ERR packet as an error.
@@ -132,11 +137,15 @@ impl Packets {
         if !self.framed.next_packet(&mut packet)? {
             return Err(stream_error(io::ErrorKind::UnexpectedEof.into()));
         }
+
         match packet[..] {
             [0xff, _, _, mark, ..] => {
-                let mut form = CapabilityFlags::CLIENT_PROTOCOL_41;
                 // The SQL state may be missing before the login.
-                form.set(form, mark == b'#');
+                let form = if mark == b'#' {
+                    CapabilityFlags::CLIENT_PROTOCOL_41
+                } else {
+                    CapabilityFlags::empty()
+                };
                 match ParseBuf(&packet).parse(form)? {
                     ErrPacket::Error(sent) => Err(MySqlError::from(sent).into()),
                     ErrPacket::Progress(_) => Err(DriverError::UnexpectedPacket.into()),
@@ -149,11 +158,11 @@ impl Packets {
 
     /// Answers the greeting.
     fn introduce(&mut self, server: &Server, database: &str, method: &AuthMethod) -> Result<()> {
-        // The default of MySQL's own clients.
-        let login_name = || Some(User::from_uid(geteuid()).ok()??.name);
         let user = server.user.clone().or_else(login_name).unwrap_or_default();
-        let knows_plugins = CapabilityFlags::CLIENT_PLUGIN_AUTH;
-        let knows_plugins = self.capabilities.contains(knows_plugins);
+        let knows_plugins = self
+            .capabilities
+            .contains(CapabilityFlags::CLIENT_PLUGIN_AUTH);
+
         self.write_struct(&HandshakeResponse::new(
             Some(method.proof(server.password())),
             (5, 5, 3),
@@ -188,6 +197,7 @@ impl Packets {
         if self.is_private(peer) {
             return Ok([password.as_bytes(), &[0]].concat());
         }
+
         let encrypted = match key {
             ServerKey::Known(key) => public_key::encrypt(password, challenge, key),
             _ if key.may_request(peer) => {
@@ -209,6 +219,23 @@ impl Packets {
         packet.serialize(&mut bytes);
         self.write(&bytes)
     }
+}
+
+/// Returns the length that a greeting states for its challenge. That byte is at a fixed distance
+/// from the zero that ends the server's version.
+fn challenge_length(greeting: &[u8]) -> Option<u8> {
+    greeting
+        .iter()
+        .copied()
+        .skip(1)
+        .skip_while(|&byte| byte != 0)
+        .nth(21)
+}
+
+/// Returns the name of the effective user, which is the default of MySQL's own clients.
+fn login_name() -> Option<String> {
+    let user = User::from_uid(geteuid()).ok().flatten()?;
+    Some(user.name)
 }
 
 /// Wraps an error the way the library does for its own reads and writes.
@@ -237,9 +264,12 @@ impl AuthMethod {
     /// the end of a challenge for a terminator.
     fn parse(request: &[u8]) -> Result<Self> {
         let mut parts = request.splitn(2, |byte| *byte == 0);
-        let name = parts.next().filter(|name| !name.is_empty());
-        let name = name.unwrap_or(b"mysql_old_password");
+        let name = parts
+            .next()
+            .filter(|name| !name.is_empty())
+            .unwrap_or(b"mysql_old_password");
         let plugin = AuthPlugin::from_bytes(name).into_owned();
+
         let length = match plugin {
             AuthPlugin::CachingSha2Password | AuthPlugin::MysqlNativePassword => 20,
             AuthPlugin::Ed25519 | AuthPlugin::MariadbParsec { .. } => 32,
@@ -249,6 +279,7 @@ impl AuthMethod {
                 return Err(DriverError::UnknownAuthPlugin(name).into());
             }
         };
+
         let mut challenge = parts.next().unwrap_or_default().to_vec();
         challenge.resize(length, 0);
         Ok(Self { plugin, challenge })
@@ -256,8 +287,10 @@ impl AuthMethod {
 
     /// Returns the proof of the password, which is empty for no password.
     fn proof(&self, password: Option<&str>) -> Vec<u8> {
-        let proof = self.plugin.gen_data(password, &self.challenge);
-        proof.map_or_else(Vec::new, |proof| proof.to_vec())
+        match self.plugin.gen_data(password, &self.challenge) {
+            Some(proof) => proof.to_vec(),
+            None => Vec::new(),
+        }
     }
 }
 
@@ -287,6 +320,7 @@ impl Connection {
         let can_protect =
             packets.is_private(peer) || key.may_request(peer) || matches!(key, ServerKey::Known(_));
         let mut relies_on_cache = false;
+
         let password = dial.server.password();
         let mut method = AuthMethod::of_greeting(greeting);
         packets.introduce(dial.server, &database.name, &method)?;
@@ -298,12 +332,15 @@ impl Connection {
                 let proof =
                     server_proof::expected(&method.plugin, password, &challenge, certificate);
                 let is_proof = proof.is_some_and(|proof| packet.ends_with(proof.as_bytes()));
+                let is_proven_success = packet[0] == 0 && is_proof;
+                let is_plugin_switch = packet[0] == 0xfe;
                 // Anything else might be a request for the password itself.
-                if !matches!((packet[0], is_proof), (0, true) | (0xfe, _)) {
+                if !is_proven_success && !is_plugin_switch {
                     let why = CertificateError::ApplicationVerificationFailure;
                     return Err(stream_error(io::Error::other(rustls::Error::from(why))));
                 }
             }
+
             let answer = match (&packet[..], &mut method.plugin) {
                 ([0, ..], _) => break,
                 ([0xfe, request @ ..], _) => {
@@ -343,6 +380,7 @@ impl Connection {
             };
             packets.write(&answer)?;
         }
+
         packets.framed.get_ref().set_logged_in();
         packets.framed.codec_mut().max_allowed_packet = MAX_PACKET as usize;
         Ok(Self {
@@ -380,6 +418,7 @@ impl Connection {
         if !self.has_more {
             return Ok(None);
         }
+
         let packet = self.packets.read()?;
         let (result, status) = match packet[0] {
             0 => {
@@ -396,32 +435,46 @@ impl Connection {
             0xfb => return Err(DriverError::UnexpectedPacket.into()),
             _ => self.rows((&packet[..]).read_lenenc_int()?)?,
         };
+
         self.has_more = status.contains(StatusFlags::SERVER_MORE_RESULTS_EXISTS);
         Ok(Some(result))
     }
 
-    fn rows(&mut self, columns: u64) -> Result<(StatementResult, StatusFlags)> {
-        let columns = (0..columns).map(|_| Ok(ParseBuf(&self.packets.read()?).parse(())?));
-        let columns: Arc<[Column]> = columns.collect::<Result<_>>()?;
+    fn rows(&mut self, column_count: u64) -> Result<(StatementResult, StatusFlags)> {
+        let columns = self.columns(column_count)?;
         // MySQL ignores the case of names.
-        let name = |column: &Column| column.name_str().to_ascii_lowercase();
-        let names: Arc<[String]> = columns.iter().map(name).collect();
+        let names: Arc<[String]> = columns
+            .iter()
+            .map(|column| column.name_str().to_ascii_lowercase())
+            .collect();
         // The EOF packet after the columns.
         self.packets.read()?;
+
         let mut result = StatementResult::default();
         loop {
             let packet = self.packets.read()?;
-            if packet[0] == 0xfe && packet.len() < 8 {
+            let is_eof = packet[0] == 0xfe && packet.len() < 8;
+            if is_eof {
                 let end: OkPacketDeserializer<'_, OldEofPacket> =
                     ParseBuf(&packet).parse(self.packets.capabilities)?;
                 return Ok((result, end.into_inner().status_flags()));
             }
+
             let row: RowDeserializer<(), Text> = ParseBuf(&packet).parse(Arc::clone(&columns))?;
             result.rows.push(TextRow {
                 names: Arc::clone(&names),
                 values: Row::from(row).unwrap().into_iter().map(text).collect(),
             });
         }
+    }
+
+    fn columns(&mut self, count: u64) -> Result<Arc<[Column]>> {
+        let mut columns = Vec::new();
+        for _ in 0..count {
+            let packet = self.packets.read()?;
+            columns.push(ParseBuf(&packet).parse(())?);
+        }
+        Ok(columns.into())
     }
 }
 

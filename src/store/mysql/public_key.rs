@@ -30,11 +30,16 @@ impl ServerKey {
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
         let field = Field::ServerPublicKeyPath;
         if let Some(file) = KeyFile::new(fields, field)? {
-            let why = "is not a public key in PEM format, such as the server's public_key.pem";
-            let why = format!("{} {why}", file.path.display());
-            let key = parse(&file.text).ok_or_else(|| fields.wrong(field, &why))?;
+            let Some(key) = parse(&file.text) else {
+                let why = format!(
+                    "{} is not a public key in PEM format, such as the server's public_key.pem",
+                    file.path.display()
+                );
+                return Err(fields.wrong(field, &why));
+            };
             return Ok(Self::Known(Arc::new(key)));
         }
+
         let field = Field::GetServerPublicKey;
         Ok(match (fields.get(field), fields.is_on(field)?) {
             (None, _) => Self::RequestedOnLoopback,
@@ -60,23 +65,32 @@ pub(super) fn parse(pem: &[u8]) -> Option<PublicKey> {
     let Ok(ParsedKey::RSA(RSAPublicKey { modulus, exponent })) = info.parsed() else {
         return None;
     };
+
     // Larger numbers would take minutes.
     if modulus.len() > 2049 || exponent.len() > 8 {
         return None;
     }
-    let [modulus, exponent] = [modulus, exponent].map(BigUint::from_bytes_be);
-    Some(PublicKey::new(modulus, exponent))
+    Some(PublicKey::new(
+        BigUint::from_bytes_be(modulus),
+        BigUint::from_bytes_be(exponent),
+    ))
 }
 
 /// Encrypts a password for `caching_sha2_password`. Returns `None` if it is too long
 /// for the key.
 pub(super) fn encrypt(password: &str, challenge: &[u8], key: &PublicKey) -> Option<Vec<u8>> {
-    let ended = password.bytes().chain([0]);
-    let mixed = ended.zip(challenge.iter().cycle());
-    let mixed: Vec<u8> = mixed.map(|(byte, mask)| byte ^ mask).collect();
+    let masked: Vec<u8> = password
+        .bytes()
+        .chain([0])
+        .zip(challenge.iter().cycle())
+        .map(|(byte, mask)| byte ^ mask)
+        .collect();
+
     // The padding takes two hashes and two bytes (RFC 8017, 7.1.1).
-    let fits = mixed.len() + 42 <= key.num_octets();
-    fits.then(|| key.encrypt_block(&mixed, Pkcs1OaepPadding::new(GetRandom)))
+    if masked.len() + 42 > key.num_octets() {
+        return None;
+    }
+    Some(key.encrypt_block(&masked, Pkcs1OaepPadding::new(GetRandom)))
 }
 
 #[cfg(test)]

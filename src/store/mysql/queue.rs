@@ -127,11 +127,13 @@ impl Queue {
     /// If a request yields to waiters, returns a statement that fails when there are any, so
     /// that the server does not execute the rest of the packet. It takes no locks.
     pub(super) fn yielding(&self, request: &Request) -> Option<String> {
-        (request.yields && self.wake != Wake::Polls && self.sees_waiters).then(|| {
-            let which = SQL.is_waiting(Some(&request.key));
-            let none = format!("SELECT COUNT(*)=0 FROM dblock_waiter WHERE {which}");
-            assertion("nobody_waits", &none)
-        })
+        if !request.yields || self.wake == Wake::Polls || !self.sees_waiters {
+            return None;
+        }
+
+        let which = SQL.is_waiting(Some(&request.key));
+        let is_empty = format!("SELECT COUNT(*)=0 FROM dblock_waiter WHERE {which}");
+        Some(assertion("nobody_waits", &is_empty))
     }
 
     /// Returns whether the holder keeps the queue lock, to wake the next waiter. The
@@ -166,35 +168,40 @@ impl Queue {
         limit: Duration,
     ) -> Result<Waited> {
         let view = self.show(client, waiter)?;
-        let place = view.map(|view| view.place);
-        if let Some(crowd) = view.filter(QueueView::is_crowded) {
-            self.front = Some(crowd.front());
+        if let Some(view) = view
+            && view.is_crowded()
+        {
+            self.front = Some(view.front());
         }
-        let answer = |turn| Ok(Waited { turn, place });
+
+        Ok(Waited {
+            turn: self.await_turn(client, waiter, view, limit)?,
+            place: view.map(|view| view.place),
+        })
+    }
+
+    fn await_turn(
+        &mut self,
+        client: &mut ReconnectingClient,
+        waiter: &Waiter,
+        view: Option<QueueView>,
+        limit: Duration,
+    ) -> Result<Turn> {
         if client.has_queue_lock() {
-            return answer(Turn::First);
+            return Ok(Turn::First);
         }
+
         let first_polls = self.wake_with(client) == Wake::FirstPolls;
-        let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
-        // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a slot
-        // free twice takes it. The first waiter had its chance between the two checks.
-        let is_free = far.is_some_and(|far| far.taken < self.slots.into());
-        let is_first = view.is_some_and(|at| at.place.ahead == 0);
-        let is_left = is_free && (self.saw_free || is_first);
-        self.saw_free = is_free && !is_left;
-        if is_left {
-            self.wake_next(client, &waiter.key);
-            return answer(Turn::Look);
+        if let Some(view) = view
+            && (view.is_far() || (first_polls && view.place.ahead > 0))
+        {
+            return Ok(self.turn_without_sleep(client, &waiter.key, view));
         }
-        if let Some(far) = far {
-            if far.is_far() {
-                client.disconnect();
-            }
-            return answer(Turn::Far);
-        }
+        self.saw_free = false;
         if first_polls && view.is_some() {
-            return answer(Turn::First);
+            return Ok(Turn::First);
         }
+
         // MySQL rounds to whole seconds.
         let seconds = limit.as_secs().min(SLEEP_SECONDS);
         match self.wake_with(client) {
@@ -205,10 +212,35 @@ impl Queue {
                 } else if self.shown.is_some_and(|(at, _)| clock::now() - at >= FRESH) {
                     self.timed_out = Some(waiter.clone());
                 }
-                answer(Turn::Look)
+                Ok(Turn::Look)
             }
-            _ => answer(Turn::NoQueue),
+            _ => Ok(Turn::NoQueue),
         }
+    }
+
+    /// Returns the turn of a waiter that the server will not wake: it keeps no connection, or it is
+    /// behind a first waiter that polls.
+    fn turn_without_sleep(
+        &mut self,
+        client: &mut ReconnectingClient,
+        key: &Key,
+        view: QueueView,
+    ) -> Turn {
+        // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a slot
+        // free twice takes it. The first waiter had its chance between the two checks.
+        let is_free = view.taken < self.slots.into();
+        let is_first = view.place.ahead == 0;
+        if is_free && (self.saw_free || is_first) {
+            self.saw_free = false;
+            self.wake_next(client, key);
+            return Turn::Look;
+        }
+
+        self.saw_free = is_free;
+        if view.is_far() {
+            client.disconnect();
+        }
+        Turn::Far
     }
 
     /// Returns how the waiter is woken for now. If holders keep no connection, the queue lock is
@@ -223,10 +255,12 @@ impl Queue {
     /// Wakes waiters on this host that have reached the front without knowing it. If that
     /// fails, they check again after their pause.
     fn wake_next(&self, client: &mut ReconnectingClient, key: &Key) {
-        if let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake)
-            && let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)))
-            && let Ok(ids) = client.select(&[query], |row| row.text("waiter_id"))
-        {
+        let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake) else {
+            return;
+        };
+
+        let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)));
+        if let Ok(ids) = client.select(&[query], |row| row.text("waiter_id")) {
             WakeSocket::wake(&ids, WOKEN).ok();
         }
     }
@@ -240,15 +274,19 @@ impl Queue {
         refusals: u32,
     ) -> Result<()> {
         let lock = format!("GET_LOCK({},{seconds})", queue_lock(key));
-        let asked = format!("SELECT {}", unless_galera(&lock, client.lacks));
-        let got = client.sleep(asked, Duration::from_secs(seconds));
-        let refusals = got.as_ref().map_or(refusals + 1, |_| 0);
+        let query = format!("SELECT {}", unless_galera(&lock, client.lacks));
+        let outcome = client.sleep(query, Duration::from_secs(seconds));
+
+        let refusals = if outcome.is_ok() { 0 } else { refusals + 1 };
         self.wake = if refusals < TRIES {
             Wake::Sleeps { refusals }
         } else {
             Wake::FirstPolls
         };
-        let Some(answer) = got? else { return Ok(()) };
+
+        let Some(answer) = outcome? else {
+            return Ok(());
+        };
         match answer.cell::<u8>(0) {
             Some(1) => client.set_queue_lock(true),
             Some(_) => {}
@@ -265,30 +303,35 @@ impl Queue {
         client: &mut ReconnectingClient,
         waiter: &Waiter,
     ) -> Result<Option<QueueView>> {
-        let age = |at| clock::now() - at;
-        let is_far = |view: &QueueView| view.is_far() && !client.has_queue_lock();
-        if let Some((at, far)) = self.shown.take_if(|(_, view)| is_far(view))
+        let last_far_view = self
+            .shown
+            .take_if(|(_, view)| view.is_far() && !client.has_queue_lock());
+        if let Some((shown_at, far)) = last_far_view
             && far.has_room
-            && age(at) < WAITER_FORGOTTEN / 2
+            && clock::now() - shown_at < WAITER_FORGOTTEN / 2
         {
             // Most waiters are far from the front, and one query confirms that.
             let answer = client.ask(position(waiter));
             match answer.and_then(|answer| read_view(&answer)) {
                 Ok(Some(view)) if view.is_far() && view.taken >= self.slots.into() => {
-                    self.shown = Some((at, view));
+                    self.shown = Some((shown_at, view));
                     return Ok(Some(view));
                 }
                 Err(error) if error.is_retryable() => return Err(error),
                 _ => {}
             }
         }
-        if let Some((_, view)) = self.shown.filter(|(at, _)| age(*at) < FRESH) {
+
+        if let Some((shown_at, view)) = self.shown
+            && clock::now() - shown_at < FRESH
+        {
             // A waiter that is not woken has to check its position.
             return match self.wake_with(client) {
                 Wake::FirstPolls => read_view(&client.ask(position(waiter))?),
                 _ => Ok(Some(view)),
             };
         }
+
         self.shown_as = Some(waiter.id.clone());
         match client.exchange_all(&refresh(waiter)) {
             Ok(answers) => self.note_refresh(&answers)?,
@@ -312,7 +355,10 @@ impl Queue {
     ) -> Result<StatementResult> {
         let mut packet = Packet::default();
         let query = packet.push(query);
-        packet.extend(self.timed_out.take().iter().flat_map(refresh));
+        if let Some(waiter) = self.timed_out.take() {
+            packet.extend(refresh(&waiter));
+        }
+
         let mut exchange = client.exchange(&packet);
         exchange.answer(query)?;
         self.note_refresh(&exchange.results[1..]).ok();

@@ -64,6 +64,7 @@ impl RowLock {
 
     fn take_within(&mut self, name: String, ttl: Ttl, limit: Duration) -> Result<bool> {
         self.release();
+
         let server = &self.database.server;
         let limits = Limits {
             connect: limit,
@@ -89,6 +90,7 @@ impl RowLock {
                 }
             }
         };
+
         // A proxy may send a packet that begins with SELECT to a replica.
         let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0)");
         let answer = connection.query(&packet).map_err(failed)?.pop();
@@ -110,12 +112,15 @@ impl RowLock {
     pub(super) fn keep(&mut self, grant: &Grant, ttl: Ttl) {
         let name = name(&grant.key, grant.slot);
         let limit = self.limits.call / 4;
-        if let Some((connection, _)) = self.held.as_mut().filter(|held| held.1 == name) {
+        if let Some((connection, held_name)) = &mut self.held
+            && *held_name == name
+        {
             connection.call = limit;
             if matches!(prepare(connection, ttl), Ok(Fitness::Fit)) {
                 return;
             }
         }
+
         // Unlocking would wait for a connection that does not answer.
         self.held = None;
         // The lease decides, so a failure here does not lose the lock.
@@ -127,6 +132,7 @@ impl RowLock {
         let Some((connection, _)) = &mut self.held else {
             return Ok(false);
         };
+
         // A recursive query would depend on the server's limit of iterations.
         let digits = join((0..10).map(|n| format!("SELECT {n} AS n")), " UNION ALL ");
         let slot = format!("{}+100*a.n+10*b.n+c.n", slots.start);
@@ -136,10 +142,12 @@ impl RowLock {
             lock_name_suffix(key),
             slots.end
         );
-        let answers = connection.query(&packet);
-        let mut answers =
-            answers.map_err(|error| error::classify(&error, &self.database.server))?;
-        Ok(answers.pop().and_then(|answer| answer.cell::<u16>(0)) != Some(0))
+
+        let mut answers = connection
+            .query(&packet)
+            .map_err(|error| error::classify(&error, &self.database.server))?;
+        let locked_slots = answers.pop().and_then(|answer| answer.cell::<u16>(0));
+        Ok(locked_slots != Some(0))
     }
 
     /// Returns whether a host of version 0.1 holds the slot, which it does by locking a row.
@@ -147,6 +155,7 @@ impl RowLock {
         let Some((connection, _)) = &mut self.held else {
             return false;
         };
+
         let which = SQL.of_slot(key, slot);
         let probe = format!(
             "{ROLLBACK};\nSELECT slot FROM dblock_row_lock WHERE {which} FOR UPDATE NOWAIT;\n{ROLLBACK}"
@@ -184,14 +193,15 @@ fn name(key: &Key, slot: u16) -> String {
 
 /// Reports a server on which `lock=row` adds nothing to the lease.
 pub(super) fn finding(settings: &Values) -> Option<Finding> {
-    (judge(settings) == Fitness::LeaseOnly).then(|| {
-        Finding::warning(
-            "lock",
-            "'lock=row' has no effect on Percona XtraDB Cluster",
-            "the lease alone decides, so a clock that is set forward can end it early",
-            "remove 'lock=row' from the URL",
-        )
-    })
+    if judge(settings) != Fitness::LeaseOnly {
+        return None;
+    }
+    Some(Finding::warning(
+        "lock",
+        "'lock=row' has no effect on Percona XtraDB Cluster",
+        "the lease alone decides, so a clock that is set forward can end it early",
+        "remove 'lock=row' from the URL",
+    ))
 }
 
 /// Whether a user-level lock excludes all clients.

@@ -3,7 +3,7 @@
 
 use curve25519_dalek::EdwardsPoint;
 use mysql_common::packets::AuthPlugin;
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, SHA512, digest};
+use ring::digest::{Algorithm, SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, SHA512, digest};
 
 /// Returns whether a server of this version sends the proof. The driver's parser of versions
 /// would link a regex engine, whose tables every run would have to relocate.
@@ -20,7 +20,6 @@ pub(super) fn expected(
     challenge: &[u8],
     certificate: &[u8],
 ) -> Option<String> {
-    let hash = |kind, bytes: &[u8]| digest(kind, bytes).as_ref().to_vec();
     let stored = match plugin {
         AuthPlugin::MysqlNativePassword => hash(&SHA1, &hash(&SHA1, password.as_bytes())),
         AuthPlugin::Ed25519 => {
@@ -29,10 +28,15 @@ pub(super) fn expected(
         }
         _ => return None,
     };
+
     let fingerprint = hash(&SHA256, certificate);
     let proof = hash(&SHA256, &[&stored, challenge, &fingerprint].concat());
     let digits: String = proof.iter().map(|byte| format!("{byte:02X}")).collect();
     Some(format!("\x01{digits}"))
+}
+
+fn hash(algorithm: &'static Algorithm, bytes: &[u8]) -> Vec<u8> {
+    digest(algorithm, bytes).as_ref().to_vec()
 }
 
 #[cfg(test)]

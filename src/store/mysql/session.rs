@@ -35,24 +35,12 @@ pub(super) fn session(
     // answers reads (1), UPDATE and DELETE (2), and INSERT (4). Elsewhere the
     // variable has no effect.
     let sync = lacks.wsrep.only(", wsrep_sync_wait=7");
-    // A Galera node reads its clock once for a packet, before the packet can reset a
-    // preset time. In that case, a mode that does not exist makes these settings
-    // fail. (With --sysdate-is-now there is nothing to compare.)
-    let mut mode = "'STRICT_ALL_TABLES'".to_owned();
-    if !lacks.clock {
-        let is_preset = "@@wsrep_on AND ABS(TIMESTAMPDIFF(SECOND,SYSDATE(),NOW()))>1";
-        let is_preset = lacks.wsrep.only(&format!("OR {is_preset}"));
-        mode = format!("IF(0{is_preset},'{PRESET_CLOCK}',{mode})");
-    }
-    // Likewise, the settings fail on a MySQL with Galera, before it can return stale data. A
-    // separate query would cost every other MySQL a round trip.
-    if lacks.wsrep == Wsrep::IfMariadb {
-        mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
-    }
-    let (mut mode, consistency) = lacks.group.settings(need, mode);
+
+    let (mut mode, consistency) = lacks.group.settings(need, mode_with_galera_checks(lacks));
     if needs_primary {
         mode = format!("IF({IS_READ_ONLY},'{NEEDS_PRIMARY}',{mode})");
     }
+
     let settings = format!(
         "SET SESSION autocommit=1, completion_type='NO_CHAIN', {clock}character_set_results=utf8mb4, \
          sql_mode={mode}, sql_select_limit=18446744073709551615, \
@@ -65,6 +53,27 @@ pub(super) fn session(
         Node::Unready => "SET SESSION autocommit=1",
     };
     [undo.to_owned(), settings]
+}
+
+/// Returns an expression for `sql_mode`. It yields the strict mode, or a mode that does not exist
+/// and so makes the settings fail.
+fn mode_with_galera_checks(lacks: Lacks) -> String {
+    let mut mode = "'STRICT_ALL_TABLES'".to_owned();
+
+    // A Galera node reads its clock once for a packet, before the packet can reset a preset time.
+    // In that case, the settings have to fail. (With --sysdate-is-now there is nothing to compare.)
+    if !lacks.clock {
+        let is_preset = "@@wsrep_on AND ABS(TIMESTAMPDIFF(SECOND,SYSDATE(),NOW()))>1";
+        let or_is_preset = lacks.wsrep.only(&format!("OR {is_preset}"));
+        mode = format!("IF(0{or_is_preset},'{PRESET_CLOCK}',{mode})");
+    }
+
+    // Likewise, the settings fail on a MySQL with Galera, before it can return stale data. A
+    // separate query would cost every other MySQL a round trip.
+    if lacks.wsrep == Wsrep::IfMariadb {
+        mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
+    }
+    mode
 }
 
 /// Ends any transaction that the session already has.

@@ -59,8 +59,8 @@ impl Tables for ReconnectingClient {
     }
 
     fn is_trimming_enabled(&mut self) -> bool {
-        let mark = self.ask("SELECT 1 FROM dblock_meta WHERE name='trim_history' AND value='1'");
-        mark.is_ok_and(|found| !found.rows.is_empty())
+        self.ask("SELECT 1 FROM dblock_meta WHERE name='trim_history' AND value='1'")
+            .is_ok_and(|found| !found.rows.is_empty())
     }
 
     fn select<T>(

@@ -114,6 +114,7 @@ impl ReconnectingClient {
         } else {
             need
         };
+
         let answer = calls(self);
         self.need = GroupNeed::Nothing;
         answer
@@ -204,15 +205,18 @@ impl ReconnectingClient {
             Ok(open) => open,
             Err(error) => return Ok(Exchange::failed(error)),
         };
+
         let deadline = clock::now() + self.dialer.time_limit(open.call) + longer;
         let mut answers = Vec::new();
         let sent = self.send_with_settings(&mut open, statements, check, deadline, &mut answers);
         self.open = Some(open);
+
         let refusal = sent.as_ref().err().and_then(error::sent);
         if refusal.is_some_and(primary::is_from_replica) {
             self.disconnect();
             return Err(ReadOnlyServer);
         }
+
         let expected = SESSION + statements.len();
         if self.if_supported(check) == ReadOnlyCheck::BeforeAndAfter && answers.len() >= expected {
             let last_answer = answers.split_off(expected).pop();
@@ -220,6 +224,7 @@ impl ReconnectingClient {
                 return Ok(Exchange::failed(self.unconfirmed(sent.err())));
             }
         }
+
         let answered = answers.len();
         let error = match &sent {
             Ok(()) if answered == expected => {
@@ -265,13 +270,14 @@ impl ReconnectingClient {
         let server = &self.database.server;
         let recovery = error::recovery(error);
         let error = error::classify(error, &server.only(self.dialer.host()));
-        let (stays, error) = match recovery {
+
+        let (keeps_connection, error) = match recovery {
             Recovery::SameConnection => (true, error),
             Recovery::NewConnection => (false, error),
             Recovery::NextHostIfAny if server.address.count() == 1 => (true, error),
             Recovery::NextHostIfAny | Recovery::NextHost => (false, self.dialer.fail_over(error)),
         };
-        if !(stays && is_set_up) {
+        if !keeps_connection || !is_set_up {
             self.disconnect();
         }
         error
@@ -288,14 +294,9 @@ impl ReconnectingClient {
         deadline: Tick,
         answers: &mut Vec<StatementResult>,
     ) -> mysql::Result<()> {
-        // The server must time out a blocked statement before the client does, or the statement may
-        // run after the client has given up. The server's row and table lock timeouts add up, and
-        // are whole seconds.
-        let limit = self.dialer.time_limit(open.call);
-        let wait = limit.saturating_sub(Duration::from_millis(500)) / 2;
-        let wait = wait.as_secs().max(1);
-        let idle = self.dialer.limits.idle.as_secs().saturating_add(60);
-        let idle = idle.clamp(120, 31_536_000);
+        let wait = lock_wait_seconds(self.dialer.time_limit(open.call));
+        let idle = idle_seconds(self.dialer.limits.idle);
+
         let mut node = Node::Ready;
         let mut has_own_clock = false;
         loop {
@@ -307,6 +308,7 @@ impl ReconnectingClient {
             if check == ReadOnlyCheck::BeforeAndAfter {
                 packet.push(format!("SELECT {IS_READ_ONLY}"));
             }
+
             answers.clear();
             let sent = self.send(open, &packet.join(";\n"), deadline, answers);
             if answers.len() >= SESSION {
@@ -316,6 +318,7 @@ impl ReconnectingClient {
             let Some(refusal) = sent.as_ref().err().and_then(error::sent) else {
                 return sent;
             };
+
             let says = |part| refusal.message.contains(part);
             match refusal.code {
                 1290 if says("secure-timestamp") => self.lacks.clock = true,
@@ -364,6 +367,7 @@ impl ReconnectingClient {
             }
             Ok(())
         });
+
         let has_ended = match &outcome {
             Ok(()) => true,
             // Unless the server itself has sent the error, it may still be at work.
@@ -374,6 +378,21 @@ impl ReconnectingClient {
         }
         outcome
     }
+}
+
+/// Returns how long the server may wait for a lock, if the client gives up after `limit`.
+///
+/// The server must time out a blocked statement before the client does, or the statement may run
+/// after the client has given up. The server's row and table lock timeouts add up, and are whole
+/// seconds.
+fn lock_wait_seconds(limit: Duration) -> u64 {
+    let each = limit.saturating_sub(Duration::from_millis(500)) / 2;
+    each.as_secs().max(1)
+}
+
+/// Returns how long the server should keep a silent session, if the client may pause for `idle`.
+fn idle_seconds(idle: Duration) -> u64 {
+    idle.as_secs().saturating_add(60).clamp(120, 31_536_000)
 }
 
 impl SqlClient for ReconnectingClient {

@@ -49,6 +49,7 @@ impl ReconnectingClient {
             }
             self.disconnect();
         }
+
         let check = if is_read {
             ReadOnlyCheck::Before
         } else {
@@ -63,6 +64,7 @@ impl ReconnectingClient {
                 break no_primary;
             }
         };
+
         match no_primary.replica_for(self.database.server.replica_reads) {
             Some(replica) if is_read => {
                 self.dialer.begin_with(replica);

@@ -49,8 +49,12 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
         (proxy, facts.changes_sessions),
         (password, facts.relies_on_cache),
     ];
-    let checks = checks.iter().filter(|(_, applies)| *applies);
-    checks.map(|(check, _)| check(facts)).collect()
+
+    checks
+        .iter()
+        .filter(|(_, applies)| *applies)
+        .map(|(check, _)| check(facts))
+        .collect()
 }
 
 fn version(facts: &ServerFacts) -> Finding {
@@ -108,14 +112,9 @@ fn galera(facts: &ServerFacts) -> Finding {
     let status = facts.get("wsrep_cluster_status").unwrap_or("unknown");
     let size = facts.get("wsrep_cluster_size").unwrap_or("?");
     let seen = format!("Galera, {size} nodes, {status}, wsrep_ready={ready}");
-    let options = facts.get("wsrep_provider_options").unwrap_or_default();
-    let mut options = options.split(';').filter_map(|pair| pair.split_once('='));
-    let ignores_majority = options.any(|(name, value)| {
-        matches!(name.trim(), "pc.ignore_sb" | "pc.ignore_quorum")
-            && matches!(&*value.trim().to_lowercase(), "true" | "yes" | "on" | "1")
-    });
     // An arbitrator counts as a node.
     let voters = facts.number("wsrep_cluster_size");
+
     Finding::fine(CLUSTER, seen)
         .fail_if(
             ready != "ON" || status != "Primary",
@@ -123,7 +122,7 @@ fn galera(facts: &ServerFacts) -> Finding {
             "list all nodes in the URL, and find out why this one is isolated",
         )
         .warn_if(
-            ignores_majority,
+            ignores_majority(facts),
             "the node goes on without a majority: in a partition, both sides grant the same lock",
             "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
         )
@@ -137,6 +136,18 @@ fn galera(facts: &ServerFacts) -> Finding {
         )
 }
 
+/// Returns whether a Galera node has an option such as `pc.ignore_sb = true`.
+fn ignores_majority(facts: &ServerFacts) -> bool {
+    let options = facts.get("wsrep_provider_options").unwrap_or_default();
+    options
+        .split(';')
+        .filter_map(|pair| pair.split_once('='))
+        .any(|(name, value)| {
+            matches!(name.trim(), "pc.ignore_sb" | "pc.ignore_quorum")
+                && matches!(&*value.trim().to_lowercase(), "true" | "yes" | "on" | "1")
+        })
+}
+
 fn group(facts: &ServerFacts) -> Finding {
     let is_single = facts.is_on("group_replication_single_primary_mode");
     let mode = if is_single { "single " } else { "multi-" };
@@ -148,6 +159,7 @@ fn group(facts: &ServerFacts) -> Finding {
             member.members, member.state, member.unreachable
         ),
     };
+
     let is_isolated = member.is_some_and(|member| member.unreachable * 2 >= member.members.max(1));
     let is_offline = member.is_some_and(|member| member.state != "ONLINE");
     let is_sound = member.is_some() && is_single && !is_isolated && !is_offline;
@@ -155,6 +167,7 @@ fn group(facts: &ServerFacts) -> Finding {
     if is_eventual {
         seen += ", group_replication_consistency=EVENTUAL";
     }
+
     Finding::fine(CLUSTER, format!("Group Replication, {seen}"))
         .fail_if(
             is_isolated,
@@ -206,10 +219,10 @@ fn contention(facts: &ServerFacts) -> Finding {
 }
 
 fn triggers(facts: &ServerFacts) -> Finding {
-    let seen = match facts.triggers {
-        0 => return Finding::fine("triggers", "none are visible on dblock_lock"),
-        count => format!("{count} triggers on dblock_lock"),
-    };
+    if facts.triggers == 0 {
+        return Finding::fine("triggers", "none are visible on dblock_lock");
+    }
+    let seen = format!("{} triggers on dblock_lock", facts.triggers);
     let why = "they run for every lock, and can delay it or make it fail";
     Finding::warning("triggers", seen, why, "drop them")
 }
@@ -250,6 +263,7 @@ fn rights(facts: &ServerFacts) -> Finding {
             "see the other findings, and run 'dblock doctor' again",
         );
     }
+
     if facts.unusable.is_empty() {
         let seen = if facts.hides_rights {
             "not checked, because the server is read-only"
@@ -260,25 +274,39 @@ fn rights(facts: &ServerFacts) -> Finding {
         };
         return Finding::fine("rights", seen);
     }
-    let unusable = || facts.unusable.iter();
-    let seen = unusable().map(|Unusable { table, why, .. }| format!("{table}: {why}"));
-    let seen = Vec::from_iter(seen).join("; ");
-    let mut remedy = Vec::new();
-    if unusable().any(|unusable| unusable.grant.is_none()) {
-        remedy.push("run 'dblock init'");
-    }
-    let grants: Vec<&str> = unusable().filter_map(|one| one.grant.as_deref()).collect();
-    if !grants.is_empty() {
-        remedy.push("run these statements as an administrator:");
-        remedy.extend(grants);
-    }
+
+    let seen = facts
+        .unusable
+        .iter()
+        .map(|Unusable { table, why, .. }| format!("{table}: {why}"))
+        .collect::<Vec<_>>()
+        .join("; ");
+    let remedy = remedy_for(&facts.unusable);
+
     if !facts.can_lock() {
         let why = "no lock can be acquired and released";
-        return Finding::failure("rights", seen, why, remedy.join("\n"));
+        return Finding::failure("rights", seen, why, remedy);
     }
     let why =
         "locks work, but waiters are not listed or served in order, or the history is not recorded";
-    Finding::warning("rights", seen, why, remedy.join("\n"))
+    Finding::warning("rights", seen, why, remedy)
+}
+
+fn remedy_for(tables: &[Unusable]) -> String {
+    let mut lines = Vec::new();
+    if tables.iter().any(|table| table.grant.is_none()) {
+        lines.push("run 'dblock init'");
+    }
+
+    let grants: Vec<&str> = tables
+        .iter()
+        .filter_map(|table| table.grant.as_deref())
+        .collect();
+    if !grants.is_empty() {
+        lines.push("run these statements as an administrator:");
+        lines.extend(grants);
+    }
+    lines.join("\n")
 }
 
 #[cfg(test)]

@@ -27,8 +27,9 @@ impl ServerFacts {
     }
 
     fn has_privilege(&self, name: &str) -> bool {
-        let mut privileges = self.global_privileges.iter();
-        privileges.any(|privilege| privilege == name || privilege == "ALL PRIVILEGES")
+        self.global_privileges
+            .iter()
+            .any(|privilege| privilege == name || privilege == "ALL PRIVILEGES")
     }
 
     /// Returns a value of semi-synchronous replication, which has an old and a new name.
@@ -56,6 +57,7 @@ pub(super) fn replicas(facts: &ServerFacts) -> Finding {
         1 => "1 replica".to_owned(),
         count => format!("{count} replicas"),
     };
+
     let is_synced = facts.semi_sync("status") == Some("ON");
     let clustered = is_galera(&facts.values) || facts.member.is_some();
     let timeout = facts.semi_sync_timeout().as_millis();
@@ -64,6 +66,7 @@ pub(super) fn replicas(facts: &ServerFacts) -> Finding {
         (false, true) => format!("{count} in a cluster"),
         (false, false) => format!("{count}, asynchronous"),
     };
+
     Finding::fine("replication", seen).warn_if(
         !is_synced && !clustered,
         "a failover loses commits that the replica has not received: a lock can be granted again \

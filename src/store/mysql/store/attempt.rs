@@ -62,27 +62,35 @@ impl MysqlStore {
         let no_writer = exclusion
             .as_ref()
             .map(|exclusion| packet.push(&exclusion.check));
-        let [lock, clear, insert] = locks::take(request, success, &self.missing);
+
+        let [lock, delete_if_free, insert] = locks::take(request, success, &self.missing);
         let begin = packet.push(BEGIN);
         if let Some(exclusion) = exclusion {
             packet.extend(exclusion.statements);
         }
         packet.push(lock);
-        let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
-        let expired = (self.history != HistoryMode::Off).then(|| packet.push(expired));
-        packet.push(clear);
+        let expired = if self.history == HistoryMode::Off {
+            None
+        } else {
+            let is_expired = SQL.is_expired(key, request.slot);
+            Some(packet.push(ReconnectingClient::select_locks(&is_expired)))
+        };
+        packet.push(delete_if_free);
         let insert = packet.push(insert);
         let is_intact = packet.push(IS_IN_TRANSACTION);
         let commit = packet.push(COMMIT);
+
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
-        let is_reliable = self
-            .client
-            .has_reliable_transactions
-            .is_none()
-            .then(|| packet.push(format!("SELECT {}", unless_galera("1", self.client.lacks))));
+        let is_reliable = if self.client.has_reliable_transactions.is_none() {
+            let is_not_galera = unless_galera("1", self.client.lacks);
+            Some(packet.push(format!("SELECT {is_not_galera}")))
+        } else {
+            None
+        };
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
             packet.push(queue::take_queue_lock(key, self.client.lacks));
         }
+
         let handles = AttemptHandles {
             described,
             nobody_waits,
@@ -107,6 +115,7 @@ impl MysqlStore {
         self.state.decision.forget_rows();
         self.queue.ask_for(request);
         let (packet, handles) = self.attempt_packet(request, success, exclusion);
+
         // If this packet waited for a member to catch up, the member would execute it even after
         // the client has given up, and grant a lease to nobody.
         let exchange = self
@@ -135,6 +144,7 @@ impl MysqlStore {
                 }
             }
         }
+
         if let Some(check) = handles.nobody_waits
             && let Some(code) = exchange.failed_at(check)
         {
@@ -147,15 +157,14 @@ impl MysqlStore {
                 error => Err(error),
             };
         }
+
         if let Some(check) = handles.no_writer
             && exchange.failed_at(check) == Some(ASSERTION_FAILED)
         {
             // Without the exclusion, the reader must not run even if the writer has left meanwhile.
-            return Ok(match self.attempt(request, success, None)? {
-                Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
-                answer => answer,
-            });
+            return self.attempt(request, success, None).map(contest_grant);
         }
+
         let has_committed = exchange.get(handles.commit).is_some();
         let has_rolled_back = exchange.code.as_deref() == Some(DEADLOCK);
         if has_begun && !has_committed && !has_rolled_back {
@@ -166,19 +175,17 @@ impl MysqlStore {
             schema::check_tokens(&mut self.client)?;
         }
         exchange.answer(handles.commit)?;
-        let is_true = |result: &StatementResult| result.cell(0) == Some(1);
+
         if let Some(result) = handles.is_reliable.and_then(|query| exchange.get(query)) {
             self.client.has_reliable_transactions = Some(is_true(result));
         }
         let is_intact = exchange.get(handles.is_intact).is_some_and(is_true);
-        Ok(
-            match self.read_grant(request, exchange, handles.rows, handles.expired)? {
-                // The token was allocated without the row lock, and may be older than another
-                // holder's.
-                Acquired::Granted(grant) if !is_intact => Acquired::Contested(grant, Vec::new()),
-                answer => answer,
-            },
-        )
+        let answer = self.read_grant(request, exchange, handles.rows, handles.expired)?;
+        if !is_intact {
+            // The token was allocated without the row lock, and may be older than another holder's.
+            return Ok(contest_grant(answer));
+        }
+        Ok(answer)
     }
 
     /// Acquires the lease, unless the slot's lease only seems expired. A holder running version 0.1
@@ -196,6 +203,7 @@ impl MysqlStore {
             let rows = self.holders(Some(key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, slot)));
         }
+
         let answer = self.acquire_lease(request)?;
         let Some(row_lock) = &mut self.row_lock else {
             return Ok(answer);
@@ -216,28 +224,32 @@ impl MysqlStore {
             // not have taken effect.
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
             Ok(_) if self.client.lacks.group == Group::Member => {
-                let explain = |error| format!("{error}; this member of the group may be behind");
-                let found = self.latest_holders(&request.key);
-                found.map_err(|error| StoreError::Unavailable(explain(error)))
+                self.latest_holders(&request.key).map_err(|error| {
+                    let text = format!("{error}; this member of the group may be behind");
+                    StoreError::Unavailable(text)
+                })
             }
             found => found,
         };
         let found = found.map_err(sql::after_grant)?;
-        let own = found.iter().find(|row| row.grant.owner == request.owner);
-        let Some(grant) = own.map(|row| row.grant.clone()) else {
+        let Some(own) = found.iter().find(|row| row.grant.owner == request.owner) else {
             return Ok(Acquired::Busy(found));
         };
+        let grant = own.grant.clone();
+
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         if self.client.lacks.group == Group::Member {
             // The member may have been lagging when the attempt read the key's rows.
             self.state.decision.forget_rows();
         }
+
         // An expired holder with a different number of slots may still have a fence on another row.
-        let expired_rivals = found
+        let waits: Vec<_> = found
             .iter()
-            .filter(|row| row.slots != request.terms.slots && row.state == State::Expired);
-        let waits = Vec::from_iter(expired_rivals.map(|row| locks::await_fence(&row.grant)));
+            .filter(|row| row.slots != request.terms.slots && row.state == State::Expired)
+            .map(|row| locks::await_fence(&row.grant))
+            .collect();
         let answer = Acquired::granted(grant, request, found);
         if let Acquired::Granted(grant) = &answer
             && !waits.is_empty()
@@ -252,6 +264,7 @@ impl MysqlStore {
         let Err(error) = self.client.exchange_all(waits) else {
             return Ok(());
         };
+
         // By primary key, because a search by owner would wait for the fence too.
         let deletion = SQL.delete_locks(&SQL.of_grant(grant));
         self.client.ask(deletion).map_err(sql::after_grant)?;
@@ -261,7 +274,21 @@ impl MysqlStore {
     /// Reads a key's rows once the server has applied all earlier commits of its cluster.
     fn latest_holders(&mut self, key: &Key) -> Result<Vec<Holder>> {
         let query = ReconnectingClient::select_locks(&SQL.of_keys([key]));
-        let ask = |client: &mut ReconnectingClient| client.ask(query);
-        holders(&self.client.needing(GroupNeed::Latest, ask)?)
+        let rows = self
+            .client
+            .needing(GroupNeed::Latest, |client| client.ask(query))?;
+        holders(&rows)
     }
+}
+
+/// Turns a grant into one that must not start a job. Other answers stay as they are.
+fn contest_grant(answer: Acquired) -> Acquired {
+    match answer {
+        Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
+        other => other,
+    }
+}
+
+fn is_true(result: &StatementResult) -> bool {
+    result.cell(0) == Some(1)
 }

@@ -99,11 +99,14 @@ impl MysqlStore {
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([&grant.key])));
         // The cleanup comes last, because it matters less and the release would do it too.
-        let forgotten = self.queue.forget_shown();
-        let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
+        let forgotten = match self.queue.forget_shown() {
+            Some(deletion) => packet.push(deletion),
+            None => rows,
+        };
         if let Some(entry) = &self.state.predecessor {
             packet.push(self.insert_entry(entry));
         }
+
         let exchange = self
             .client
             .needing(GroupNeed::Online, |client| client.exchange(&packet));
@@ -111,6 +114,7 @@ impl MysqlStore {
             self.queue.set_forgotten();
             self.state.predecessor = None;
         }
+
         let extended = exchange.answer(renewal)?.affected > 0;
         match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
@@ -122,14 +126,21 @@ impl MysqlStore {
     fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
         statements.insert(0, BEGIN.to_owned());
         statements.push(COMMIT.to_owned());
-        let answers = self.client.exchange_all(&statements);
-        if answers.is_err() {
-            // Do not leave a transaction open.
-            self.client.disconnect();
-        }
-        let answers = answers?;
-        let answers = &answers[1..answers.len() - 1];
-        Ok(answers.iter().map(|answer| answer.affected).collect())
+
+        let answers = match self.client.exchange_all(&statements) {
+            Ok(answers) => answers,
+            Err(error) => {
+                // Do not leave a transaction open.
+                self.client.disconnect();
+                return Err(error);
+            }
+        };
+
+        let inside_transaction = &answers[1..answers.len() - 1];
+        Ok(inside_transaction
+            .iter()
+            .map(|answer| answer.affected)
+            .collect())
     }
 }
 
@@ -143,10 +154,10 @@ impl Locks for MysqlStore {
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
         }
+
         let answer = self.acquire_beside_row_lock(request);
-        if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
-            && let Some(row_lock) = &mut self.row_lock
-        {
+        let has_lease = matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)));
+        if !has_lease && let Some(row_lock) = &mut self.row_lock {
             row_lock.release();
         }
         answer
@@ -173,15 +184,17 @@ impl Locks for MysqlStore {
         if owners.is_empty() {
             return Ok(());
         }
+
         let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
         packet.extend(self.queue.forget(owners));
-        let passes = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
-        if passes {
+        let passes_queue_lock = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
+        if passes_queue_lock {
             packet.push(queue::pass_queue_lock(key, self.client.lacks));
         }
+
         self.client.exchange_all(&packet)?;
         self.queue.set_forgotten();
-        if passes {
+        if passes_queue_lock {
             self.client.set_queue_lock(false);
         }
         Ok(())
@@ -206,15 +219,17 @@ impl Locks for MysqlStore {
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        let block =
-            |client: &mut ReconnectingClient| client.ask(locks::block(key, length, claimant));
-        self.client.needing(GroupNeed::Online, block).map(drop)
+        let statement = locks::block(key, length, claimant);
+        self.client
+            .needing(GroupNeed::Online, |client| client.ask(statement))?;
+        Ok(())
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
-        let in_force = format!("{any} AND expire_at>{NOW}");
-        Ok(self.client.exchange_all(&[in_force, any])?[0].affected > 0)
+        let delete_any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
+        let delete_in_force = format!("{delete_any} AND expire_at>{NOW}");
+        let answers = self.client.exchange_all(&[delete_in_force, delete_any])?;
+        Ok(answers[0].affected > 0)
     }
 }
 
@@ -237,6 +252,7 @@ impl Admin for MysqlStore {
             ReconnectingClient::select_locks(&is_over)
         );
         let found = self.client.select(&[query], read_row)?;
+
         // One commit for all, because each one delays renewals. The lock table comes
         // last, so that nobody waits for its rows as long as this takes.
         let mut statements = SQL.sweep(keep).to_vec();
@@ -246,13 +262,22 @@ impl Admin for MysqlStore {
             statements.push(SQL.delete_locks(&which));
         }
         let counts = self.transact(statements)?;
-        let (others, of_locks) = counts.split_at(counts.len() - found.len());
-        let deleted = found.into_iter().zip(of_locks).filter(|(_, n)| **n > 0);
-        let swept = Swept::of(others, of_locks.len(), deleted.map(|(row, _)| row));
+
+        let (other_counts, lock_counts) = counts.split_at(counts.len() - found.len());
+        let deleted = found
+            .into_iter()
+            .zip(lock_counts)
+            .filter(|(_, count)| **count > 0)
+            .map(|(row, _)| row);
+        let swept = Swept::of(other_counts, lock_counts.len(), deleted);
+
         if self.history != HistoryMode::Off && !swept.expired.is_empty() {
-            let end =
-                |row| self.insert_entry(&Entry::reported_by_others(row, Ending::Expired, None));
-            self.transact(swept.expired.iter().map(end).collect())?;
+            let mut insertions = Vec::new();
+            for row in &swept.expired {
+                let entry = Entry::reported_by_others(row, Ending::Expired, None);
+                insertions.push(self.insert_entry(&entry));
+            }
+            self.transact(insertions)?;
         }
         Ok(swept)
     }
@@ -381,6 +406,7 @@ impl SqlStore for MysqlStore {
         let mut packet = Packet::default();
         let update = packet.push(update);
         let exchange = self.client.exchange(&packet);
+
         if exchange.failed_at(update) == Some(NO_COLUMN) {
             let why =
                 "the tables lack dblock_history.output: run 'dblock init' as an administrator";

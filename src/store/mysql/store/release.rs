@@ -29,6 +29,19 @@ struct Release {
     entries_to_trim: Vec<Handle>,
 }
 
+impl Release {
+    /// Reads the history entries that are old enough to trim. A query that has failed is skipped.
+    fn old_entries(&self, exchange: &Exchange) -> Vec<Entry> {
+        let mut old = Vec::new();
+        for &query in &self.entries_to_trim {
+            if let Some(answer) = exchange.get(query) {
+                old.extend(answer.read(|row| row.entry()).unwrap_or_default());
+            }
+        }
+        old
+    }
+}
+
 impl MysqlStore {
     pub(super) fn end_lease(
         &mut self,
@@ -42,21 +55,13 @@ impl MysqlStore {
             row_lock.release();
         }
         self.state.decision.forget_rows();
-        let (release, exchange) = loop {
-            let release = self.prepare_release(last, grant, end, entry);
-            let send = |client: &mut ReconnectingClient| client.exchange(&release.packet);
-            let exchange = self.client.needing(GroupNeed::Online, send);
-            let Err(error) = exchange.answer(release.commit.unwrap_or(release.ending)) else {
-                break (release, exchange);
-            };
-            if !self.recover(&release, &exchange, &error) {
-                return Err(error);
-            }
-        };
+
+        let (release, exchange) = self.send_release(last, grant, end, entry)?;
         if self.history == HistoryMode::SkipOnce {
             self.history = HistoryMode::On;
         }
         self.state.predecessor = None;
+
         let mut released = exchange.answer(release.ending)?.affected > 0;
         self.client.set_queue_lock(false);
         if !released && release.has_records {
@@ -65,23 +70,45 @@ impl MysqlStore {
         if !released && let End::Finished { succeeded } = end {
             released = self.client.execute(&SQL.close(grant, succeeded))? > 0;
         }
-        if released && let Some(entry) = entry {
-            self.note_release(&grant.key, entry);
-        }
+
         if let Some(entry) = entry {
-            let queries = release.entries_to_trim.into_iter();
-            let answers = queries.filter_map(|query| exchange.get(query));
-            let old = answers.flat_map(|answer| answer.read(|row| row.entry()).unwrap_or_default());
-            let old = old.collect();
+            if released {
+                self.note_release(&grant.key, entry);
+            }
+            let old = release.old_entries(&exchange);
             // After a failure, a later release tries again.
             self.client.trim(old, entry, self.state.retention).ok();
         }
+
         self.client.dialer.is_holding = false;
         Ok(if released {
             Released::Released
         } else {
             Released::NotHeld
         })
+    }
+
+    /// Sends a release until it is committed, or [`Self::recover`] gives up.
+    fn send_release(
+        &mut self,
+        last: Option<&LastRecords<'_>>,
+        grant: &Grant,
+        end: End,
+        entry: Option<&Entry>,
+    ) -> Result<(Release, Exchange)> {
+        loop {
+            let release = self.prepare_release(last, grant, end, entry);
+            let exchange = self
+                .client
+                .needing(GroupNeed::Online, |client| client.exchange(&release.packet));
+
+            let Err(error) = exchange.answer(release.commit.unwrap_or(release.ending)) else {
+                return Ok((release, exchange));
+            };
+            if !self.recover(&release, &exchange, &error) {
+                return Err(error);
+            }
+        }
     }
 
     fn prepare_release(
@@ -93,45 +120,62 @@ impl MysqlStore {
     ) -> Release {
         let mut entries = Vec::new();
         if self.history == HistoryMode::On {
-            let context = last.and_then(|last| last.context);
-            entries.extend(entry.map(|entry| history::record(entry, context, &self.missing)));
-            let predecessor = self.state.predecessor.as_ref();
-            entries.extend(predecessor.map(|it| self.insert_entry(it)));
+            if let Some(entry) = entry {
+                let context = last.and_then(|last| last.context);
+                entries.push(history::record(entry, context, &self.missing));
+            }
+            if let Some(predecessor) = &self.state.predecessor {
+                entries.push(self.insert_entry(predecessor));
+            }
         }
-        let (has_entries, has_records) = (!entries.is_empty(), last.is_some());
+        let has_entries = !entries.is_empty();
+        let has_records = last.is_some();
         let is_transaction = (has_entries || has_records) && self.client.can_combine();
+
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
         let mut packet = Packet::default();
-        packet.extend(has_records.then(|| SHORT_LOCK_TIMEOUT.to_owned()));
-        packet.extend(is_transaction.then(|| BEGIN.to_owned()));
-        let insertions = Vec::from_iter(entries.into_iter().map(|entry| packet.push(entry)));
+        if has_records {
+            packet.push(SHORT_LOCK_TIMEOUT);
+        }
+        if is_transaction {
+            packet.push(BEGIN);
+        }
+        let insertions = entries
+            .into_iter()
+            .map(|entry| packet.push(entry))
+            .collect();
         let deletion = SQL.delete_locks(&SQL.is_freed_by(grant, end));
         let ending = match last {
             Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, deletion),
             None => packet.push(deletion),
         };
         let commit = is_transaction.then(|| packet.push(COMMIT));
+
         if self.queue.keeps_queue_lock() {
             packet.push(queue::pass_queue_lock(&grant.key, self.client.lacks));
         }
         // A client that returns a lease that it must not use continues to wait.
-        if end != End::Dropped {
-            packet.extend(self.queue.forget_shown());
+        if end != End::Dropped
+            && let Some(leave_queue) = self.queue.forget_shown()
+        {
+            packet.push(leave_queue);
         }
-        let keep = has_entries.then(|| sql::age_to_trim(self.state.retention));
-        let oldest = keep.flatten().map(|keep| SQL.oldest(&grant.key, keep));
+
+        let mut entries_to_trim = Vec::new();
+        if has_entries && let Some(keep) = sql::age_to_trim(self.state.retention) {
+            for query in SQL.oldest(&grant.key, keep) {
+                entries_to_trim.push(packet.push(query));
+            }
+        }
+
         Release {
-            entries_to_trim: oldest
-                .into_iter()
-                .flatten()
-                .map(|query| packet.push(query))
-                .collect(),
             packet,
             has_records,
             insertions,
             ending,
             commit,
+            entries_to_trim,
         }
     }
 
@@ -142,17 +186,25 @@ impl MysqlStore {
             // Do not leave a transaction open.
             self.client.disconnect();
         }
-        let history_failed = (exchange.stopped).is_some_and(|at| release.insertions.contains(&at));
-        // If the history is only busy, the next attempt writes it with the usual lock timeout.
-        if !history_failed || (release.has_records && error.is_retryable()) {
+
+        let history_failed = exchange
+            .stopped
+            .is_some_and(|statement| release.insertions.contains(&statement));
+        if !history_failed {
             return false;
         }
+        // If the history is only busy, the next attempt writes it with the usual lock timeout.
+        if release.has_records && error.is_retryable() {
+            return false;
+        }
+
         if !matches!(error, StoreError::Denied(_) | StoreError::Schema(_)) {
-            let code = exchange.code.as_deref().and_then(|it| it.parse().ok());
+            let code = exchange.code.as_deref().and_then(|code| code.parse().ok());
             self.state.has_found_history_full |= code.is_some_and(codes::means_full_disk);
             self.history = HistoryMode::SkipOnce;
             return false;
         }
+
         let lacks_columns = self.look_for_missing_columns();
         if !lacks_columns {
             self.history = HistoryMode::Off;
