@@ -103,28 +103,38 @@ impl ReconnectingClient {
     /// probe is sent only if the connection is indirect and no other kind of pool was detected.
     pub(super) fn is_pgpool(&mut self) -> Result<bool> {
         if self.is_pgpool.is_none() && !self.is_pooled()? {
-            let ports = self.ask("SELECT inet_client_port(), current_setting('port')")?;
-            if let Some(mut open) = self.open.take() {
-                let is_direct = match &open.key.peer {
-                    Peer::Address(..) => open.stream.local_port() == ports.cell(0),
-                    Peer::Socket(path) => ports
-                        .cell(1)
-                        .is_some_and(|port: String| path.ends_with(&port)),
-                };
-                let mut probe = || open.query("SHOW pool_version", &mut Vec::new());
-                self.is_pgpool = Some(!is_direct && probe().is_ok());
-                self.open = open.is_ready.then_some(open);
-            }
+            self.detect_pgpool()?;
         }
         Ok(self.is_pgpool == Some(true))
+    }
+
+    fn detect_pgpool(&mut self) -> Result<()> {
+        let ports = self.ask("SELECT inet_client_port(), current_setting('port')")?;
+        let Some(mut open) = self.open.take() else {
+            return Ok(());
+        };
+
+        let is_direct = match &open.key.peer {
+            Peer::Address(..) => open.stream.local_port() == ports.cell(0),
+            Peer::Socket(path) => ports
+                .cell(1)
+                .is_some_and(|port: String| path.ends_with(&port)),
+        };
+        let is_pgpool = !is_direct && open.query("SHOW pool_version", &mut Vec::new()).is_ok();
+
+        self.is_pgpool = Some(is_pgpool);
+        self.open = open.is_ready.then_some(open);
+        Ok(())
     }
 
     /// Returns whether the server has room for an idle connection. Behind a pool, the server's
     /// numbers are irrelevant.
     pub(super) fn has_room(&mut self) -> Result<bool> {
         let limits = self.ask_if_possible(ROOM)?.unwrap_or_default();
-        let rooms = limits.read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)));
-        Ok(!rooms?.contains(&false) || self.is_pooled()?)
+        let is_any_crowded = limits
+            .read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)))?
+            .contains(&false);
+        Ok(!is_any_crowded || self.is_pooled()?)
     }
 
     /// Closes a lease's connection until its next renewal if the server has little room. This is
@@ -155,12 +165,16 @@ impl ReconnectingClient {
     /// Waits for a notification, which may have come during an earlier exchange. Without a
     /// session of its own, the client merely pauses.
     pub(super) fn sleep(&mut self, limit: Duration) -> Result<Woken> {
-        let Some(mut open) = self.open.take_if(|_| self.is_pooled == Some(false)) else {
+        let has_own_session = self.is_pooled == Some(false);
+        let Some(mut open) = self.open.take_if(|_| has_own_session) else {
             return Ok(self.shared.pause(limit));
         };
+
         open.stream.set_deadline(clock::now() + limit);
-        let listen = |open: &mut Connection| Ok(open.notification());
-        let woken = match self.dialer.sleep(&mut open, listen)? {
+        let outcome = self
+            .dialer
+            .sleep(&mut open, |open| Ok(open.notification()))?;
+        let woken = match outcome {
             None => return Ok(Woken::Cancelled),
             Some(Ok(())) => Woken::Notified,
             Some(Err(Fault::Io(error))) if net::is_timeout(&error) => Woken::TimedOut,
@@ -181,10 +195,12 @@ impl ReconnectingClient {
         if let Some(error) = self.early_error.take() {
             return Err(error);
         }
+
         self.is_pooled = None;
         self.dialer.begin(self.dialer.is_holding);
-        let log_in = |dial: &Dial<'_>| login::connect(&self.database, dial);
-        let open = self.dialer.connect(log_in)?;
+        let open = self
+            .dialer
+            .connect(|dial| login::connect(&self.database, dial))?;
         if let Some(report) = &mut self.dialer.report {
             report.encrypted = open.key.is_encrypted;
         }
@@ -196,12 +212,15 @@ impl ReconnectingClient {
     fn recover(&mut self, fault: &Fault, progress: Progress) -> StoreError {
         let host = self.database.server.only(self.dialer.host());
         let mut error = fault.in_exchange(&host, progress == Progress::BeforeCommit);
-        if let (Unavailable(text), Fault::Io(cause), true) = (&mut error, fault, self.was_pooled)
+        if self.was_pooled
+            && let Unavailable(text) = &mut error
+            && let Fault::Io(cause) = fault
             && net::is_timeout(cause)
         {
             *text += "; it is a connection pool that the job may have filled: give dblock a pool \
                       or an account of its own";
         }
+
         match error {
             error @ (ReadOnly(_) | Unavailable(_)) => {
                 self.disconnect();
@@ -222,6 +241,7 @@ impl SqlClient for ReconnectingClient {
             Ok(open) => open,
             Err(error) => return Exchange::failed(error),
         };
+
         let limit = self.dialer.time_limit(open.call);
         let mut results = Vec::new();
         open.stream.set_deadline(clock::now() + limit);
@@ -231,18 +251,19 @@ impl SqlClient for ReconnectingClient {
 
         self.process = framing::process(&results);
         if let Some(process) = self.process {
-            self.is_pooled = Some(process != open.key.process);
-            self.was_pooled |= process != open.key.process;
+            let is_pooled = process != open.key.process;
+            self.is_pooled = Some(is_pooled);
+            self.was_pooled |= is_pooled;
         }
+
         let (mut exchange, progress) = framing::sort(packet, results);
         self.open = open.is_ready.then_some(open);
-        let incomplete = (progress != Progress::Complete).then_some(Fault::Invalid);
-        match sent.err().or(incomplete) {
-            None => self.dialer.succeeded(),
-            Some(fault) => {
-                exchange.code = fault.code().map(str::to_owned);
-                exchange.error = Some(self.recover(&fault, progress));
-            }
+        if sent.is_ok() && progress == Progress::Complete {
+            self.dialer.succeeded();
+        } else {
+            let fault = sent.err().unwrap_or(Fault::Invalid);
+            exchange.code = fault.code().map(str::to_owned);
+            exchange.error = Some(self.recover(&fault, progress));
         }
         exchange
     }
@@ -269,10 +290,20 @@ impl SharedActivity {
         self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn pause(&self, limit: Duration) -> Woken {
-        let goes_on = |activity: &mut CancelState| !activity.is_cancelled;
+    /// Takes the mutex, unless the packet that `key` belongs to has ended.
+    fn lock_if_running(&self, key: &Arc<SessionKey>) -> Option<MutexGuard<'_, CancelState>> {
         let activity = self.lock();
-        match self.cancelled.wait_timeout_while(activity, limit, goes_on) {
+        match &activity.running {
+            Some(running) if Arc::ptr_eq(running, key) => Some(activity),
+            _ => None,
+        }
+    }
+
+    fn pause(&self, limit: Duration) -> Woken {
+        let outcome = self
+            .cancelled
+            .wait_timeout_while(self.lock(), limit, |activity| !activity.is_cancelled);
+        match outcome {
             Ok((_, wait)) if wait.timed_out() => Woken::TimedOut,
             _ => Woken::Cancelled,
         }
@@ -313,9 +344,6 @@ impl ClientCanceller {
     /// Sends several cancel requests, because the server ignores a request that arrives before the
     /// packet. Returns `None` as soon as the packet has ended or the server is unreachable.
     fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
-        let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
-        let running =
-            || Some(self.shared.lock()).filter(|activity| activity.running.iter().any(is_same));
         let dial = Dial {
             server: &self.database.server.as_last_accepted(),
             peer: key.peer.clone(),
@@ -327,16 +355,20 @@ impl ClientCanceller {
         if self.is_pooled(&dial)? {
             return None;
         }
+
         for _ in 0..5 {
-            drop(running()?);
+            drop(self.shared.lock_if_running(key)?);
             let mut second = Connection::new(dial.open_plain().ok()?, &dial);
-            if key.is_encrypted && (second.ask_for_tls(&dial).is_err() || !second.key.is_encrypted)
-            {
-                return None;
+            if key.is_encrypted {
+                second.ask_for_tls(&dial).ok()?;
+                if !second.key.is_encrypted {
+                    return None;
+                }
             }
+
             // Holding the mutex keeps the client from sending its next packet, which this request
             // would cancel by mistake.
-            let held = running()?;
+            let held = self.shared.lock_if_running(key)?;
             let deadline = clock::now() + Duration::from_millis(800);
             second.stream.set_deadline(deadline);
             second.cancel(key);

@@ -40,30 +40,39 @@ pub(super) struct Database {
 impl Database {
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
         // libpq's default, the user's name, would give each user their own locks.
-        let name = fields.filled(Field::Database);
-        let name = name.ok_or_else(|| URL.missing(Field::Database))?.to_owned();
+        let name = fields
+            .filled(Field::Database)
+            .ok_or_else(|| URL.missing(Field::Database))?
+            .to_owned();
         let locks_session = match fields.get(Field::Lock) {
             None => false,
             Some("session" | "row") => true,
-            Some(_) => Err(fields.wrong(Field::Lock, &"must be 'session', if it is given"))?,
+            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'session', if it is given")),
         };
         let binding = match fields.with_origin(Extra::ChannelBinding) {
             None | Some(("prefer", _)) => Binding::Prefer,
             Some(("disable", _)) => Binding::Disable,
             Some(("require", _)) => Binding::Require,
-            Some((_, origin)) => Err(UrlError::located(format!(
-                "channel_binding ({origin}): must be disable, prefer or require"
-            )))?,
+            Some((_, origin)) => {
+                return Err(UrlError::located(format!(
+                    "channel_binding ({origin}): must be disable, prefer or require"
+                )));
+            }
         };
+
         let mut fields = fields.clone();
         translate_tls(&mut fields)?;
         translate_place(&mut fields)?;
         let mut server = Server::new(&fields, &URL, false)?;
         server.tls.follow_libpq();
-        let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
-        let named = server.user.filter(|user| !user.is_empty());
-        let user = named.or_else(own_name);
-        server.user = Some(user.ok_or_else(|| URL.missing(Field::User))?);
+
+        let user = server
+            .user
+            .filter(|user| !user.is_empty())
+            .or_else(login_name)
+            .ok_or_else(|| URL.missing(Field::User))?;
+        server.user = Some(user);
+
         Ok(Self {
             server,
             name,
@@ -87,25 +96,28 @@ impl Database {
     /// Returns whether `require_auth` admits a login method. It lists either those that it
     /// admits, or with `!` those that it forbids.
     pub(super) fn allows(&self, method: &str) -> bool {
-        let list = self.fields.filled(Extra::RequireAuth);
-        list.is_none_or(|list| {
-            let is_listed = list
-                .split(',')
-                .any(|entry| entry.trim_start_matches('!') == method);
-            if list.starts_with('!') {
-                !is_listed
-            } else {
-                is_listed
-            }
-        })
+        let Some(list) = self.fields.filled(Extra::RequireAuth) else {
+            return true;
+        };
+
+        let is_listed = list
+            .split(',')
+            .any(|entry| entry.trim_start_matches('!') == method);
+        if list.starts_with('!') {
+            !is_listed
+        } else {
+            is_listed
+        }
     }
 
     /// Returns the given password, or else the one that the password file has for the peer.
     pub(super) fn password(&self, Dial { server, peer, .. }: &Dial<'_>) -> Option<String> {
-        let given = server.password().filter(|text| !text.is_empty());
-        if let Some(given) = given {
+        if let Some(given) = server.password()
+            && !given.is_empty()
+        {
             return Some(given.to_owned());
         }
+
         let (host, port) = match peer {
             Peer::Address(host, address) => (&**host, address.port().to_string()),
             Peer::Socket(path) => match path.rsplit_once(SOCKET_NAME)? {
@@ -142,6 +154,11 @@ pub(super) fn user(server: &Server) -> &str {
     server.user.as_deref().unwrap_or_default()
 }
 
+fn login_name() -> Option<String> {
+    let user = User::from_uid(geteuid()).ok().flatten()?;
+    Some(user.name)
+}
+
 /// Sets a field to a value that follows from `source`.
 fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
     let origin = fields.origin(source).unwrap_or("default").to_owned();
@@ -149,14 +166,17 @@ fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
 }
 
 fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
-    let authority = fields.filled(SslCa);
-    let authority = authority.or(fields.filled(Extra::SslCapath));
-    let given = fields.get(SslMode);
-    let given = given.map(|name| name.to_ascii_lowercase().replace('_', "-"));
+    let authority = fields.filled(SslCa).or(fields.filled(Extra::SslCapath));
+    let given = fields
+        .get(SslMode)
+        .map(|name| name.to_ascii_lowercase().replace('_', "-"));
+
     let mode = match (given.as_deref(), authority) {
         (Some("verify-full" | "verify-identity"), _) | (None, Some(_)) => "verify-identity",
         // Anybody can get some certificate from a public authority.
-        (_, Some("system")) => Err(fields.wrong(SslMode, &"sslrootcert=system needs verify-full"))?,
+        (_, Some("system")) => {
+            return Err(fields.wrong(SslMode, &"sslrootcert=system needs verify-full"));
+        }
         (Some("disable" | "disabled"), _) => "disabled",
         (Some("allow" | "prefer" | "preferred") | None, _) => "preferred",
         (Some("require" | "required"), None) | (Some("no-verify"), _) => "required",
@@ -166,6 +186,7 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
             return Err(fields.wrong(SslMode, &why));
         }
     };
+
     if authority == Some("system") {
         // Without a system bundle, the built-in CA certificates are used.
         let bundle = BUNDLES.into_iter().find(|path| Path::new(path).exists());
@@ -189,11 +210,15 @@ fn forget_files(fields: &mut Fields) {
 
 /// A host may be the directory of a socket, and there may be a port for each host.
 fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
-    let hosts = fields.filled(Host).unwrap_or(SOCKETS);
-    let hosts = Vec::from_iter(hosts.split(','));
-    let ports = fields.filled(Port).unwrap_or("5432").split(',');
-    let ports: Option<Vec<_>> = ports.map(parse_port).collect();
-    let ports = ports.ok_or_else(|| fields.wrong(Port, &"not a number from 1 to 65535"))?;
+    let hosts: Vec<_> = fields.filled(Host).unwrap_or(SOCKETS).split(',').collect();
+    let ports = fields
+        .filled(Port)
+        .unwrap_or("5432")
+        .split(',')
+        .map(parse_port)
+        .collect::<Option<Vec<_>>>()
+        .ok_or_else(|| fields.wrong(Port, &"not a number from 1 to 65535"))?;
+
     match (&hosts[..], &ports[..]) {
         ([folder], [port]) if folder.starts_with('/') => {
             let path = format!("{folder}{SOCKET_NAME}{port}");
@@ -211,9 +236,12 @@ fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
         }
         (_, [_]) => {}
         _ => {
-            let with_port = |(host, port)| format!("{host}:{port}");
-            let list = Vec::from_iter(hosts.iter().zip(ports).map(with_port)).join(",");
-            derive(fields, Host, &list, Host);
+            let addresses: Vec<_> = hosts
+                .iter()
+                .zip(ports)
+                .map(|(host, port)| format!("{host}:{port}"))
+                .collect();
+            derive(fields, Host, &addresses.join(","), Host);
             fields.unset(Port);
         }
     }

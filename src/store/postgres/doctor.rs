@@ -40,6 +40,12 @@ pub(super) struct Quota {
     pub(super) limit: u64,
 }
 
+impl Quota {
+    fn percent_used(&self) -> u64 {
+        self.used.saturating_mul(100) / self.limit.max(1)
+    }
+}
+
 /// Another session's open transaction.
 #[derive(Debug)]
 pub(super) struct OpenTransaction {
@@ -79,8 +85,12 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
         (foreign_keys, !facts.foreign_keys.is_empty()),
         (rights, true),
     ];
-    let checks = checks.iter().filter(|(_, applies)| *applies);
-    checks.map(|(check, _)| check(facts)).collect()
+
+    checks
+        .iter()
+        .filter(|(_, applies)| *applies)
+        .map(|(check, _)| check(facts))
+        .collect()
 }
 
 fn version(facts: &ServerFacts) -> Finding {
@@ -134,6 +144,7 @@ fn replication(facts: &ServerFacts) -> Finding {
             "run 'dblock doctor' with an account that may read pg_stat_replication",
         );
     };
+
     let count = match standbys.len() {
         0 => "no standbys".to_owned(),
         1 => "1 standby".to_owned(),
@@ -146,6 +157,7 @@ fn replication(facts: &ServerFacts) -> Finding {
         0 => format!("{count} are connected"),
         _ => format!("{count}, synchronous_standby_names='{}'", facts.synchronous),
     };
+
     Finding::fine("replication", seen)
         .fail_if(
             present < needed,
@@ -164,18 +176,29 @@ fn replication(facts: &ServerFacts) -> Finding {
 /// Returns how many standbys a commit waits for, and how many of those connected qualify. The
 /// server's own verdict, `sync_state`, is hidden from ordinary accounts.
 fn quorum(setting: &str, standbys: &[String]) -> (usize, usize) {
+    // The setting is either like `ANY 2 (a, b, c)`, or a bare list, of which one is needed.
     let setting = setting.trim();
-    let counted = setting
+    let (prefix, list) = setting
         .strip_suffix(')')
-        .and_then(|rest| rest.split_once('('));
-    let (count, list) = counted.unwrap_or(("", setting));
-    let count = count.trim_matches(|c: char| !c.is_ascii_digit()).parse();
-    let is_listed = |standby: &&String| {
-        let mut names = list.split(',').map(|name| name.trim().trim_matches('"'));
-        names.any(|name| name == "*" || name.eq_ignore_ascii_case(standby))
+        .and_then(|rest| rest.split_once('('))
+        .unwrap_or(("", setting));
+
+    let needed = match prefix.trim_matches(|c: char| !c.is_ascii_digit()).parse() {
+        Ok(count) => count,
+        Err(_) if list.is_empty() => 0,
+        Err(_) => 1,
     };
-    let needed = count.unwrap_or(usize::from(!list.is_empty()));
-    (needed, standbys.iter().filter(is_listed).count())
+    let present = standbys
+        .iter()
+        .filter(|standby| is_listed(standby, list))
+        .count();
+    (needed, present)
+}
+
+fn is_listed(standby: &str, list: &str) -> bool {
+    list.split(',')
+        .map(|name| name.trim().trim_matches('"'))
+        .any(|name| name == "*" || name.eq_ignore_ascii_case(standby))
 }
 
 fn encoding(facts: &ServerFacts) -> Finding {
@@ -198,14 +221,14 @@ fn pool(facts: &ServerFacts) -> Finding {
 }
 
 fn connections(facts: &ServerFacts) -> Finding {
-    let percent = |quota: &&Quota| quota.used.saturating_mul(100) / quota.limit.max(1);
-    let Some(quota) = facts.quotas.iter().max_by_key(percent) else {
+    let Some(quota) = facts.quotas.iter().max_by_key(|quota| quota.percent_used()) else {
         return Finding::fine("connections", "no limit is visible");
     };
+
     let Quota { scope, used, limit } = quota;
     let seen = format!("{used} of the {scope}'s {limit} in use");
     Finding::fine("connections", seen).warn_if(
-        percent(&quota) >= 80,
+        quota.percent_used() >= 80,
         "when none is free, no job starts, and running jobs can be stopped",
         match scope.as_str() {
             "server" => "raise max_connections, or find out which clients hold so many",
@@ -222,6 +245,7 @@ fn transactions(facts: &ServerFacts) -> Finding {
     let Some(old) = old else {
         return Finding::fine("transactions", "no old ones are visible");
     };
+
     let seen = format!("{}; {} transactions old", old.description, old.age);
     let why = "while it is open, the lock table grows and renewals slow down";
     Finding::warning("transactions", seen, why, end(old))
@@ -256,14 +280,17 @@ fn foreign_keys(facts: &ServerFacts) -> Finding {
 }
 
 fn rights(facts: &ServerFacts) -> Finding {
-    let missing = || facts.missing_rights.iter();
-    if facts.missing_rights.is_empty() {
+    let missing = &facts.missing_rights;
+    if missing.is_empty() {
         return Finding::fine("rights", "no privileges are missing");
     }
-    let seen = Vec::from_iter(missing().map(|rights| &*rights.description)).join("; ");
-    let grants = Vec::from_iter(missing().map(|rights| &*rights.grant)).join("\n");
-    let remedy = format!("run as an administrator:\n{grants}");
-    if missing().any(|rights| rights.prevents_locks) {
+
+    let descriptions: Vec<_> = missing.iter().map(|rights| &*rights.description).collect();
+    let grants: Vec<_> = missing.iter().map(|rights| &*rights.grant).collect();
+    let seen = descriptions.join("; ");
+    let remedy = format!("run as an administrator:\n{}", grants.join("\n"));
+
+    if missing.iter().any(|rights| rights.prevents_locks) {
         let why = "locks cannot be acquired, released or cleaned up";
         return Finding::failure("rights", seen, why, remedy);
     }

@@ -24,6 +24,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         schema: |server, database| schema::script(database, server.user.as_deref()),
         fence: locks::fence,
     };
+
     let all = database.server.clone();
     let capabilities = DRIVER.capabilities;
     let mut endpoint = ServerEndpoint::new("postgres", all, capabilities, move |server, limits| {

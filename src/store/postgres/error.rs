@@ -71,10 +71,14 @@ impl ServerError {
         if self.code == "XX000" && OUTAGES.iter().any(|words| self.detail.contains(words)) {
             return (Meaning::Gone, SEE_POOL);
         }
-        let found = STATES.iter().find(|(codes, words, ..)| {
-            codes.split(' ').any(|code| self.code.starts_with(code)) && self.message.contains(words)
-        });
-        found.map_or((Meaning::Again, SEE_LOG), |row| (row.2, row.3))
+
+        for &(codes, words, meaning, advice) in STATES {
+            let has_code = codes.split(' ').any(|code| self.code.starts_with(code));
+            if has_code && self.message.contains(words) {
+                return (meaning, advice);
+            }
+        }
+        (Meaning::Again, SEE_LOG)
     }
 
     fn explain(&self, server: &Server) -> StoreError {
@@ -206,6 +210,7 @@ impl Fault {
             },
             Self::Unsuitable(why) => Denied(format!("{server} {why}")),
         };
+
         let cause = match self {
             Self::Io(error) => FailureKind::of(error),
             Self::Sent(error) if error.look_up().0 == Meaning::Full => FailureKind::Full,

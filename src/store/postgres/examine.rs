@@ -89,9 +89,11 @@ const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(p
 /// See [`Store::examine`](crate::store::Store::examine).
 pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let mut findings = doctor::judge(&facts(client)?);
-    let origin = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
-    let origin = visible(client, origin, name)?.pop();
-    findings.extend(origin.map(|seen| Finding::fine(ORIGIN, seen)));
+    let query = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
+    if let Some(origin) = visible(client, query, name)?.pop() {
+        findings.push(Finding::fine(ORIGIN, origin));
+    }
+
     let found = schema::check(client).and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
     let mut tables = schema_finding(found)?;
@@ -100,7 +102,10 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
         tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
     }
     findings.push(tables);
-    findings.extend(is_usable.then(|| client.growth()).flatten());
+
+    if is_usable && let Some(growth) = client.growth() {
+        findings.push(growth);
+    }
     Ok(findings)
 }
 
@@ -132,6 +137,7 @@ fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
     let get = |name| settings.rows.first()?.get(name).map(quote);
     let is = |name| get(name).is_some_and(|value| value == "1");
     let on_tables = |query| format!("{TABLES} {query}");
+
     Ok(ServerFacts {
         version: get("version").unwrap_or_default(),
         imitation: get("imitation"),
@@ -162,8 +168,10 @@ fn visible<T>(
     query: &str,
     read: fn(&dyn Columns) -> Result<T>,
 ) -> Result<Vec<T>> {
-    let answer = client.ask_if_possible(query)?;
-    answer.map_or(Ok(Vec::new()), |answer| answer.read(read))
+    match client.ask_if_possible(query)? {
+        Some(answer) => answer.read(read),
+        None => Ok(Vec::new()),
+    }
 }
 
 fn name(row: &dyn Columns) -> Result<String> {
@@ -181,8 +189,13 @@ fn quota(row: &dyn Columns) -> Result<Quota> {
 fn transaction(row: &dyn Columns) -> Result<OpenTransaction> {
     let seconds = row.count("seconds").ok();
     let mut description = row.text("who")?;
-    description.extend(seconds.map(|seconds| format!(", for {seconds} s")));
-    description.extend(row.text("doing").map(|doing| format!(": {doing}")));
+    if let Some(seconds) = seconds {
+        description += &format!(", for {seconds} s");
+    }
+    if let Ok(doing) = row.text("doing") {
+        description += &format!(": {doing}");
+    }
+
     Ok(OpenTransaction {
         description: quote(&description),
         ending: row.text("ending")?,

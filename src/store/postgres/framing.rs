@@ -28,17 +28,20 @@ pub(super) fn text(packet: &Packet, limit: Duration) -> String {
         ("row_security", "'off'"),
         ("jit", "'off'"),
     ];
-    let set = |(name, value)| format!("pg_catalog.set_config('{name}',{value},true)");
-    let settings = settings.map(set).join(",");
-    let framed = packet.transactions().map(|statements| {
-        format!(
+    let set_all = settings
+        .map(|(name, value)| format!("pg_catalog.set_config('{name}',{value},true)"))
+        .join(",");
+
+    let mut text = String::new();
+    for statements in packet.transactions() {
+        text += &format!(
             "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;\n\
-             SELECT pg_catalog.pg_backend_pid() AS pid,{settings} \
+             SELECT pg_catalog.pg_backend_pid() AS pid,{set_all} \
              FROM pg_catalog.current_setting('synchronous_commit') AS s;\n{};\nBEGIN;COMMIT;\n",
             statements.join(";\n")
-        )
-    });
-    framed.collect()
+        );
+    }
+    text
 }
 
 /// Returns the id of the server's process, from the results of [`text`].
@@ -51,19 +54,22 @@ pub(super) fn sort(packet: &Packet, mut results: Vec<StatementResult>) -> (Excha
     let mut exchange = Exchange::default();
     for statements in packet.transactions() {
         let end = FRAME + statements.len();
-        if results.len() < end + FRAME {
-            exchange.stopped = (FRAME..end)
-                .contains(&results.len())
-                .then(|| Handle(exchange.results.len() + results.len() - FRAME));
-            return if results.len() > end {
+        let answered = results.len();
+        if answered < end + FRAME {
+            if (FRAME..end).contains(&answered) {
+                exchange.stopped = Some(Handle(exchange.results.len() + answered - FRAME));
+            }
+            return if answered > end {
                 (exchange, Progress::Unknown)
             } else {
                 (exchange, Progress::BeforeCommit)
             };
         }
+
         let own = results.drain(..end + FRAME).take(end).skip(FRAME);
         exchange.results.extend(own);
     }
+
     if results.is_empty() {
         (exchange, Progress::Complete)
     } else {

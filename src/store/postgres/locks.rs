@@ -28,8 +28,6 @@ const KEPT: u64 = 86_400_000;
 /// check avoids the row lock and the commit if the slot is busy. The second check decides, under
 /// the row lock.
 pub(super) fn take(request: &Request, success: Success, unless: &str) -> String {
-    let key = SQL.of_keys([&request.key]);
-    let slot = request.slot;
     // All times of the lease come from one reading of the clock.
     let clock = "began";
     let dialect = Dialect {
@@ -40,11 +38,16 @@ pub(super) fn take(request: &Request, success: Success, unless: &str) -> String 
     let mut lease = dialect.lease_columns(request);
     lease.push(("acquired_at", clock.to_owned()));
     let (names, values): (Vec<_>, Vec<_>) = lease.into_iter().unzip();
+
+    // A takeover overwrites all columns of the lease but the first two, the key and the slot.
     let defaults = ["state", "renewals", "revoked_by", "revoke_reason"];
     let changed = names[2..].iter().chain(&defaults);
     let changes = join(changed.map(|name| format!("{name}=excluded.{name}")), ",");
+
     let names = names.join(",");
     let values = values.join(",");
+    let key = SQL.of_keys([&request.key]);
+    let slot = request.slot;
     let token = next_token(&request.key);
     let is_free = SQL.is_free_as("l.", success == Success::Keep);
     format!(
@@ -106,21 +109,20 @@ pub(super) fn vacate(which: &str) -> String {
 /// Deletes some old vacant rows; then vacates some obsolete ones, and selects them as they were.
 /// Neither statement waits for a row.
 pub(super) fn sweep() -> [String; 2] {
-    let some = format!("LIMIT {SWEEP} FOR UPDATE SKIP LOCKED");
-    let over = ReconnectingClient::select_locks(&format!(
-        "slot<>{SCHEDULE_SLOT} AND {}",
-        SQL.is_free(true)
-    ));
-    [
-        format!(
-            "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
-             WHERE {IS_VACANT} AND acquired_at<{NOW}-{KEPT} AND token<{MICROS} {some})"
-        ),
-        format!(
-            "WITH was AS ({over} {some}) UPDATE {LOCKS} AS l SET {VACATE} FROM was \
-             WHERE (l.lock_key,l.slot)=(was.lock_key,was.slot) RETURNING was.*"
-        ),
-    ]
+    let batch = format!("LIMIT {SWEEP} FOR UPDATE SKIP LOCKED");
+    let delete_vacant = format!(
+        "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
+         WHERE {IS_VACANT} AND acquired_at<{NOW}-{KEPT} AND token<{MICROS} {batch})"
+    );
+
+    let is_obsolete = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
+    let obsolete = ReconnectingClient::select_locks(&is_obsolete);
+    let vacate_obsolete = format!(
+        "WITH was AS ({obsolete} {batch}) UPDATE {LOCKS} AS l SET {VACATE} FROM was \
+         WHERE (l.lock_key,l.slot)=(was.lock_key,was.slot) RETURNING was.*"
+    );
+
+    [delete_vacant, vacate_obsolete]
 }
 
 impl LockTable for ReconnectingClient {

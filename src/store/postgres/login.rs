@@ -43,23 +43,25 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     let host = dial.server.only(dial.host);
     let mut open = Connection::new(dial.open_plain()?, dial);
     let mut result = log_in(&mut open, database, dial, all.wants_tls(&dial.peer));
-    let may_be_tls = result.as_ref().is_err_and(|fault| match fault {
+
+    let tls_may_be_the_cause = result.as_ref().is_err_and(|fault| match fault {
         Fault::Io(error) => tls::explain(error).is_some(),
         _ => fault.code() == REJECTED,
     });
     // As libpq does: pg_hba.conf may admit this client only without TLS.
     let needs_tls = all.tls.is_required() || database.binding == Binding::Require;
-    if may_be_tls && open.key.is_encrypted && !needs_tls {
+    if tls_may_be_the_cause && open.key.is_encrypted && !needs_tls {
+        let server_gave_reason = result.as_ref().is_err_and(|first| first.code().is_some());
         open = Connection::new(dial.open_plain()?, dial);
         match log_in(&mut open, database, dial, false) {
             // The first error is more useful, for example if LDAP has refused the password.
-            Err(Fault::Unsuitable(_))
-                if result.as_ref().is_err_and(|first| first.code().is_some()) => {}
+            Err(Fault::Unsuitable(_)) if server_gave_reason => {}
             Err(Fault::Unsuitable(why)) if why == UNPROTECTED => {}
             Err(fault) if fault.code() == REJECTED => {}
             second => result = second,
         }
     }
+
     if let Err(fault) = result {
         let is_unanswered =
             matches!(fault, Fault::Io(_) | Fault::Invalid) && !open.key.is_encrypted;
@@ -72,6 +74,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         }
         return Err(failure);
     }
+
     if all.address.count() > 1 && is_read_only(&mut open).map_err(|fault| fault.at_login(&host))? {
         let why = format!("none of {all} accepts writes: all are read-only; add the primary");
         return Err(Failure {
@@ -88,8 +91,10 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
 fn is_read_only(open: &mut Connection) -> Result<bool, Fault> {
     let mut results = Vec::new();
     open.query("SELECT 1;SHOW transaction_read_only", &mut results)?;
-    let mut rows = results.iter().flat_map(|result| &result.rows);
-    Ok(rows.any(|row| row.get("transaction_read_only") == Some("on")))
+    Ok(results
+        .iter()
+        .flat_map(|result| &result.rows)
+        .any(|row| row.get("transaction_read_only") == Some("on")))
 }
 
 pub(super) fn log_in(
@@ -104,6 +109,7 @@ pub(super) fn log_in(
             return Err(unsuitable("belongs to another user than requirepeer names"));
         }
     }
+
     if wants_tls {
         open.ask_for_tls(dial)?;
     }
@@ -112,8 +118,10 @@ pub(super) fn log_in(
             "offers no TLS, but sslmode requires it; no password was sent",
         ));
     }
+
     open.send(|output| frontend::startup_message(database.startup(dial.server), output))?;
     authenticate(open, database, dial)?;
+
     let mut defect = None;
     while !open.is_ready {
         match open.receive()? {
@@ -122,14 +130,17 @@ pub(super) fn log_in(
                 open.key.secret = key.secret_key();
             }
             Message::ParameterStatus(status) => {
-                if let (Ok(name), Ok(value)) = (status.name(), status.value()) {
-                    defect = defect.or_else(|| unfit(name, value, dial.server.is_examined));
+                if defect.is_none()
+                    && let (Ok(name), Ok(value)) = (status.name(), status.value())
+                {
+                    defect = unfit(name, value, dial.server.is_examined);
                 }
             }
             Message::NoticeResponse(_) | Message::ReadyForQuery(_) => {}
             _ => return Err(Fault::Invalid),
         }
     }
+
     open.stream.set_logged_in();
     match defect {
         Some(why) => Err(Fault::Unsuitable(why)),
@@ -159,11 +170,15 @@ fn unfit(name: &str, value: &str, is_examined: bool) -> Option<String> {
 }
 
 fn is_too_old(version: &str) -> bool {
-    let major = version.split(|c: char| !c.is_ascii_digit()).next();
     // pgbouncer's own console reports a version such as 1.18.0/bouncer.
-    let is_postgres = !version.ends_with("/bouncer");
-    let major = major.and_then(|major| major.parse::<u32>().ok());
-    is_postgres && major.is_some_and(|major| major < OLDEST_VERSION)
+    if version.ends_with("/bouncer") {
+        return false;
+    }
+    version
+        .split(|c: char| !c.is_ascii_digit())
+        .next()
+        .and_then(|major| major.parse::<u32>().ok())
+        .is_some_and(|major| major < OLDEST_VERSION)
 }
 
 /// Returns the server's next step in a login.
@@ -186,6 +201,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             quote(user)
         ))
     });
+
     let request = step(open)?;
     let method = match request {
         Message::AuthenticationSasl(_) => "scram-sha-256",
@@ -197,12 +213,13 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
         let why = format!("offers the login method '{method}', which require_auth forbids");
         return Err(Fault::Unsuitable(why));
     }
+
     match request {
         Message::AuthenticationSasl(offer) => {
             let offered: Vec<_> = offer.mechanisms().collect().map_err(invalid)?;
             let binding = binding(&offered, open.stream.certificate(), database.binding)?;
-            let nonce = [(); 2].map(|()| Uuid::new_v4().simple().to_string());
-            scram(open, &Scram::new(binding, nonce.concat()), password?)?;
+            let nonce = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
+            scram(open, &Scram::new(binding, nonce), password?)?;
         }
         _ if database.binding == Binding::Require => return Err(unsuitable(UNBOUND)),
         Message::AuthenticationOk => return Ok(()),
@@ -218,9 +235,12 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
             let password = password?.as_bytes();
             open.send(|output| frontend::password_message(password, output))?;
         }
-        Message::AuthenticationGss | Message::AuthenticationSspi => Err(unsuitable(UNSUPPORTED))?,
+        Message::AuthenticationGss | Message::AuthenticationSspi => {
+            return Err(unsuitable(UNSUPPORTED));
+        }
         _ => return Err(Fault::Invalid),
     }
+
     match step(open)? {
         Message::AuthenticationOk => Ok(()),
         _ => Err(Fault::Invalid),
@@ -238,6 +258,7 @@ fn binding(
             certificate.and_then(|der| Certificate::new(der)?.end_point_hash())
         }
     };
+
     Ok(match hash {
         Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
         _ if binding == Binding::Require => return Err(unsuitable(UNBOUND)),
@@ -251,6 +272,7 @@ fn binding(
 fn scram(open: &mut Connection, scram: &Scram, password: &str) -> Result<(), Fault> {
     let first = scram.first_message();
     open.send(|out| frontend::sasl_initial_response(scram.mechanism(), first.as_bytes(), out))?;
+
     let unproven = "did not prove that it knows the password; check the address and any proxy";
     let Message::AuthenticationSaslContinue(challenge) = step(open)? else {
         return Err(unsuitable(unproven));
@@ -262,6 +284,7 @@ fn scram(open: &mut Connection, scram: &Scram, password: &str) -> Result<(), Fau
         ))
     })?;
     open.send(|output| frontend::sasl_response(proof.message.as_bytes(), output))?;
+
     match step(open)? {
         Message::AuthenticationSaslFinal(last) if last.data() == proof.expected.as_bytes() => {
             Ok(())

@@ -67,14 +67,17 @@ impl Connection {
         // Exactly one byte: more plain text must not be read as if it had come through TLS.
         let mut answer = [0];
         self.stream.read_exact(&mut answer)?;
-        let tls = &dial.server.tls;
-        let refusal = "it is not accepting connections; see its log";
+
         match &answer {
-            b"S" => self
-                .stream
-                .set_tls(tls.client(dial.peer.host_name(), false)?),
+            b"S" => {
+                let client = dial.server.tls.client(dial.peer.host_name(), false)?;
+                self.stream.set_tls(client);
+            }
             b"N" => {}
-            b"E" => Err(io::Error::other(refusal))?,
+            b"E" => {
+                let why = "it is not accepting connections; see its log";
+                return Err(Fault::Io(io::Error::other(why)));
+            }
             _ => return Err(Fault::Invalid),
         }
         self.key.is_encrypted = self.stream.is_encrypted();
@@ -88,6 +91,7 @@ impl Connection {
         let mut output = BytesMut::new();
         let why = "does not accept text with a NUL character; remove it";
         encode(&mut output).map_err(|_| Fault::Unsuitable(why.into()))?;
+
         self.is_ready = false;
         self.stream.write_all(&output)?;
         Ok(self.stream.flush()?)
@@ -111,14 +115,18 @@ impl Connection {
             if let Some(message) = Message::parse(&mut self.input).map_err(invalid)? {
                 break message;
             }
+
             let mut chunk = [0; 16 << 10];
             match self.stream.read(&mut chunk)? {
                 0 => return Err(Fault::Io(ErrorKind::UnexpectedEof.into())),
                 length => self.input.extend_from_slice(&chunk[..length]),
             }
         };
+
         match &message {
-            Message::ErrorResponse(body) => Err(Fault::Sent(ServerError::read(body.fields())?))?,
+            Message::ErrorResponse(body) => {
+                return Err(Fault::Sent(ServerError::read(body.fields())?));
+            }
             Message::ReadyForQuery(body) => self.is_ready = body.status() == b'I',
             Message::NotificationResponse(_) => self.is_notified = true,
             _ => {}
@@ -146,15 +154,17 @@ impl Connection {
         let mut types = Vec::new();
         let mut rows = Vec::new();
         let mut warning = None;
+
         loop {
             match self.receive()? {
                 Message::RowDescription(body) => {
-                    let fields = body.fields();
-                    let columns =
-                        fields.map(|field| Ok((field.name().to_owned(), field.type_oid())));
-                    let columns: (Vec<_>, _) = columns.unzip().map_err(invalid)?;
-                    names = columns.0.into();
-                    types = columns.1;
+                    let (column_names, column_types): (Vec<_>, _) = body
+                        .fields()
+                        .map(|field| Ok((field.name().to_owned(), field.type_oid())))
+                        .unzip()
+                        .map_err(invalid)?;
+                    names = column_names.into();
+                    types = column_types;
                 }
                 Message::DataRow(body) => rows.push(TextRow {
                     names: Arc::clone(&names),
@@ -162,17 +172,21 @@ impl Connection {
                 }),
                 Message::NoticeResponse(body) => {
                     let notice = ServerError::read(body.fields())?;
-                    warning = warning.or(notice.is_warning.then_some(notice));
+                    if warning.is_none() && notice.is_warning {
+                        warning = Some(notice);
+                    }
                 }
                 Message::CommandComplete(body) => {
                     let tag = body.tag().map_err(invalid)?;
                     if let ("COMMIT", Some(warning)) = (tag, warning.take()) {
                         return Err(Fault::Unconfirmed(warning));
                     }
+
                     let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
-                    let affected = count.unwrap_or(0);
-                    let rows = mem::take(&mut rows);
-                    results.push(StatementResult { affected, rows });
+                    results.push(StatementResult {
+                        affected: count.unwrap_or(0),
+                        rows: mem::take(&mut rows),
+                    });
                 }
                 Message::ReadyForQuery(_) => return Ok(()),
                 Message::NotificationResponse(_)
@@ -208,20 +222,32 @@ impl Connection {
     pub(super) fn cancel(mut self, key: &SessionKey) {
         let sent =
             self.send_fixed(|output| frontend::cancel_request(key.process, key.secret, output));
-        sent.and_then(|()| self.receive()).ok();
+        if sent.is_ok() {
+            self.receive().ok();
+        }
     }
 }
 
 fn values(row: &DataRowBody, types: &[u32]) -> Option<Vec<Option<String>>> {
     let ranges: Vec<_> = row.ranges().collect().ok()?;
-    let text = |(range, kind): (Option<std::ops::Range<usize>>, &u32)| {
-        let bytes = row.buffer().get(range?)?;
-        Some(match *kind {
-            BOOLEAN => u8::from(bytes == b"t").to_string(),
-            _ => String::from_utf8_lossy(bytes).into_owned(),
-        })
-    };
-    (ranges.len() == types.len()).then(|| ranges.into_iter().zip(types).map(text).collect())
+    if ranges.len() != types.len() {
+        return None;
+    }
+
+    let mut values = Vec::with_capacity(types.len());
+    for (range, &type_oid) in ranges.into_iter().zip(types) {
+        let bytes = range.and_then(|range| row.buffer().get(range));
+        values.push(bytes.map(|bytes| value_as_text(bytes, type_oid)));
+    }
+    Some(values)
+}
+
+/// A boolean arrives as `t` or `f`, and becomes `1` or `0`.
+fn value_as_text(bytes: &[u8], type_oid: u32) -> String {
+    match type_oid {
+        BOOLEAN => u8::from(bytes == b"t").to_string(),
+        _ => String::from_utf8_lossy(bytes).into_owned(),
+    }
 }
 
 impl AsMut<Stream> for Connection {

@@ -72,36 +72,56 @@ struct QueueView {
 
 impl QueueView {
     fn opening(&self, terms: &Terms) -> Option<Opening> {
-        let has = |state| self.taken.iter().any(|row| row.state == state);
-        // A writer has to wake up for shared holders, to declare its intent.
-        let is_alike = |row: &&Holder| row.is_shared() == terms.is_shared();
-        let alike = self.taken.iter().filter(is_alike).count();
-        let free = match (has(State::Done), has(State::Blocked)) {
+        let free = self.free_slots(terms);
+        if free == 0 {
+            return None;
+        }
+        Some(Opening {
+            token: self.token,
+            free,
+            ahead: self.place.ahead,
+        })
+    }
+
+    fn free_slots(&self, terms: &Terms) -> u64 {
+        if self.taken.iter().any(|row| row.state == State::Done) {
             // A success concerns every waiter.
-            (true, _) => u64::MAX,
-            (_, true) => 0,
-            _ if terms.is_shared() && alike < self.taken.len() => 0,
-            _ => terms.range().len().saturating_sub(alike) as u64,
-        };
-        let token = self.token;
-        let ahead = self.place.ahead;
-        (free > 0).then_some(Opening { token, free, ahead })
+            return u64::MAX;
+        }
+        if self.taken.iter().any(|row| row.state == State::Blocked) {
+            return 0;
+        }
+
+        // A writer has to wake up for shared holders, to declare its intent.
+        let alike = self
+            .taken
+            .iter()
+            .filter(|row| row.is_shared() == terms.is_shared())
+            .count();
+        if terms.is_shared() && alike < self.taken.len() {
+            return 0;
+        }
+        terms.range().len().saturating_sub(alike) as u64
     }
 
     /// Returns the time until the next check. Even a waiter that listens has to poll, because no
     /// notification is sent when a lease expires, a row is deleted by hand, or a waiter ahead dies.
     fn pause(&self, listens: bool) -> Duration {
         let ahead = self.place.ahead;
-        let pause = match (listens, ahead) {
-            (false, _) => Duration::from_millis(250 * (1 + ahead.min(3))),
-            (true, _) => Duration::from_secs(2 * ahead.clamp(1, 10)),
+        let pause = if listens {
+            Duration::from_secs(2 * ahead.clamp(1, 10))
+        } else {
+            Duration::from_millis(250 * (1 + ahead.min(3)))
         };
         if ahead > 0 {
             return pause;
         }
+
         // The first waiter also looks when a lease expires.
-        let ends = self.taken.iter().map(|row| row.remaining);
-        ends.fold(pause, Duration::min)
+        self.taken
+            .iter()
+            .map(|row| row.remaining)
+            .fold(pause, Duration::min)
     }
 }
 
@@ -132,8 +152,12 @@ impl Queue {
         if !yields || was_unreadable || !self.is_ordered {
             return None;
         }
-        // All waiters are ahead of a client without a row.
-        let is_ahead = self.shown_as.as_ref().map_or("TRUE".into(), is_ahead_of);
+
+        let is_ahead = match &self.shown_as {
+            Some(waiter) => is_ahead_of(waiter),
+            // All waiters are ahead of a client without a row.
+            None => "TRUE".to_owned(),
+        };
         let others = present(&request.key);
         Some(format!(
             "EXISTS (SELECT {others} AND ({is_ahead}) IS NOT FALSE)"
@@ -192,12 +216,14 @@ impl Queue {
         } else {
             CONNECTED
         };
+
         loop {
             let listens = self.is_ordered && !is_pooled && !self.is_far;
             let view = self.show(client, waiter, listens)?;
             let place = Some(view.place);
             let ahead = view.place.ahead;
             let answer = |turn| Ok(Waited { turn, place });
+
             // Recognising Pgpool-II takes queries, so that comes last.
             let is_far = !has_room
                 || ahead >= front
@@ -213,6 +239,7 @@ impl Queue {
                 // The row has to say whether a session listens.
                 continue;
             }
+
             match self.decide(view.opening(&self.terms), clock::now()) {
                 WaitStep::Pass(idle) => {
                     let has_passed = pass(client, waiter, idle)?;
@@ -228,6 +255,7 @@ impl Queue {
                 client.disconnect();
                 return answer(Turn::Far);
             }
+
             // A caller that does not know its place yet asks to wait until the lease expires. Only
             // the first waiter should try at that moment, so the others return early.
             let returns_early = is_new && ahead > 0;
@@ -249,12 +277,16 @@ impl Queue {
     }
 
     fn decide(&mut self, opening: Option<Opening>, now: Tick) -> WaitStep {
-        let known = self.opening.filter(|(known, _)| Some(*known) == opening);
-        self.opening = known.or(opening.map(|opening| (opening, now)));
+        let last_opening = self.opening.map(|(opening, _)| opening);
+        if opening != last_opening {
+            self.opening = opening.map(|opening| (opening, now));
+        }
+
         let was_offered = self.offered.take() == opening;
         if was_offered {
             return WaitStep::Sleep;
         }
+
         let step = match self.opening {
             Some((opening, _)) if opening.ahead < opening.free => WaitStep::Try,
             Some((_, since)) if now - since >= GRACE => WaitStep::Pass(now - since),
@@ -277,9 +309,12 @@ impl Queue {
         let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
         packet.push(UNFLUSHED);
         packet.push(format!("{show},backend=excluded.backend"));
-        packet.extend(listens.then(|| format!("LISTEN {}", channel(&waiter.id))));
+        if listens {
+            packet.push(format!("LISTEN {}", channel(&waiter.id)));
+        }
         packet.commit();
-        let line = packet.push(format!(
+
+        let position = packet.push(format!(
             "SELECT count(*) AS waiting, count(*) FILTER (WHERE {}) AS ahead, \
              (SELECT max(token) FROM dblock.lock WHERE {key}) AS token {}",
             is_ahead_of(&waiter.id),
@@ -287,13 +322,14 @@ impl Queue {
         ));
         let rows = packet.push(ReconnectingClient::select_locks(&key));
         let exchange = client.exchange(&packet);
+
         let mut taken = holders(exchange.answer(rows)?)?;
         taken.retain(|row| row.excludes(&self.terms));
-        let mut line = exchange.answer(line)?.read(|row| {
+        let mut positions = exchange.answer(position)?.read(|row| {
             let token = row.optional("token")?;
             Ok((row.number("waiting")?, row.number("ahead")?, token))
         })?;
-        let (waiting, ahead, token) = line.pop().unwrap_or_default();
+        let (waiting, ahead, token) = positions.pop().unwrap_or_default();
         Ok(QueueView {
             place: Place { ahead, waiting },
             token,
@@ -332,6 +368,7 @@ fn pass(client: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Res
         SQL.millis(idle)
     ));
     let woken = wake(&waiter.key, 1, &mut packet);
+
     let exchange = client.exchange(&packet);
     wake_locally(exchange.get(woken));
     Ok(exchange.answer(passed)?.affected > 0)
@@ -350,7 +387,8 @@ pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
 /// Wakes those of the notified waiters that are on this host and have no connection. If that
 /// fails, they check again after their pause.
 pub(super) fn wake_locally(woken: Option<&StatementResult>) {
-    if let Some(Ok(ids)) = woken.map(|woken| woken.read(|row| row.text("waiter_id")))
+    if let Some(woken) = woken
+        && let Ok(ids) = woken.read(|row| row.text("waiter_id"))
         && !ids.is_empty()
     {
         WakeSocket::wake(&ids, ids.len()).ok();

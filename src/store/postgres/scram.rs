@@ -69,6 +69,7 @@ impl Scram {
         if iterations.get() > ITERATIONS_MAX {
             return None;
         }
+
         // Like the server, use a password as it is if it cannot be normalised.
         let password = stringprep::saslprep(password).unwrap_or(password.into());
         let mut salted = [0; 32];
@@ -84,11 +85,16 @@ impl Scram {
         let binding = BASE64.encode([header.as_bytes(), hash].concat());
         let start = format!("c={binding},r={nonce}");
         let transcript = format!("n=,r={},{challenge},{start}", self.nonce);
+
         let client_key = sign(&salted, "Client Key");
         let signature = sign(digest(&SHA256, &client_key).as_ref(), &transcript);
-        let pairs = client_key.iter().zip(signature);
-        let proof = Vec::from_iter(pairs.map(|(key, signed)| key ^ signed));
+        let proof: Vec<u8> = client_key
+            .iter()
+            .zip(signature)
+            .map(|(key, signed)| key ^ signed)
+            .collect();
         let expected = sign(&sign(&salted, "Server Key"), &transcript);
+
         Some(Proof {
             message: format!("{start},p={}", BASE64.encode(proof)),
             expected: format!("v={}", BASE64.encode(expected)),

@@ -30,6 +30,7 @@ pub(super) fn take(
              server itself, or remove it from the URL"
         )));
     }
+
     let idle = ttl.get().as_millis().min(i32::MAX.unsigned_abs().into());
     let lock = format!(
         "SELECT set_config('idle_session_timeout','{idle}',false) WHERE pg_try_advisory_lock({})",
@@ -53,6 +54,7 @@ pub(super) fn is_any_locked(
          AND int8send(classid::bigint<<32|objid::bigint) IN \
          (SELECT substr(sha256({name}),1,8) FROM generate_series({start},{end}-1) AS slot)"
     );
+
     match client.ask(query) {
         // If the account may not read `pg_locks`, rely on the advisory lock of the requested slot.
         Err(StoreError::Denied(_)) => Ok(false),

@@ -22,12 +22,14 @@ pub(super) const SQL: Dialect = Dialect {
 
 /// A text cannot contain NUL, which becomes the replacement character.
 fn unhex(digits: &str) -> String {
-    let byte = |at| match &digits[at..at + 2] {
-        "00" => "efbfbd",
-        other => other,
-    };
-    let digits: String = (0..digits.len()).step_by(2).map(byte).collect();
-    format!("convert_from(decode('{digits}','hex'),'UTF8')")
+    let without_nul: String = (0..digits.len())
+        .step_by(2)
+        .map(|at| match &digits[at..at + 2] {
+            "00" => "efbfbd",
+            byte => byte,
+        })
+        .collect();
+    format!("convert_from(decode('{without_nul}','hex'),'UTF8')")
 }
 
 pub(super) fn identifier(name: &str) -> String {

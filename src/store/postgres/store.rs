@@ -63,24 +63,34 @@ impl PostgresStore {
         let described =
             (!self.is_checked).then(|| schema::describe().map(|query| packet.push(query)));
         packet.commit();
+
         // A transaction of its own, because one that locks two rows could deadlock.
         if !request.former.is_empty() {
             packet.push(locks::vacate(&SQL.of_owners(key, &request.former)));
         }
         packet.commit();
+
         let others_wait = self.queue.ask_for(request);
         let queued = others_wait
             .as_ref()
             .map(|condition| packet.push(format!("SELECT 1 WHERE {condition}")));
-        let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
-        let expired = self.has_history.then(|| packet.push(expired));
+        let expired = if self.has_history {
+            let is_expired = SQL.is_expired(key, request.slot);
+            Some(packet.push(ReconnectingClient::select_locks(&is_expired)))
+        } else {
+            None
+        };
         let unless = others_wait.as_deref().unwrap_or("FALSE");
         let take = packet.push(locks::take(request, success, unless));
+
         // Read the rows after the commit, so that of two conflicting grants, one sees the other.
         packet.commit();
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
-        let rivals = sql::is_for_a_job(request).then(|| locks::highest_rival_token(request));
-        let rivals = rivals.map(|query| packet.push(query));
+        let rivals = if sql::is_for_a_job(request) {
+            Some(packet.push(locks::highest_rival_token(request)))
+        } else {
+            None
+        };
         let exchange = self.client.exchange(&packet);
 
         // Check the schema first: a wrong table may also fail the attempt, and is the more useful
@@ -95,6 +105,7 @@ impl PostgresStore {
             verdict?;
             self.is_checked = true;
         }
+
         if queued.is_some_and(|query| exchange.failed_at(query).is_some()) {
             // An unreadable waiter table must not prevent a grant.
             self.queue.is_unreadable = true;
@@ -103,22 +114,26 @@ impl PostgresStore {
                 return self.acquire_lease(request);
             }
         }
+
         exchange.answer(take)?;
-        let found = exchange.answer(rows).and_then(holders);
-        let found = found.map_err(sql::after_grant)?;
-        let own = found.iter().find(|row| row.grant.owner == request.owner);
-        let Some(grant) = own.map(|row| row.grant.clone()) else {
+        let found = exchange
+            .answer(rows)
+            .and_then(holders)
+            .map_err(sql::after_grant)?;
+        let Some(own) = found.iter().find(|row| row.grant.owner == request.owner) else {
             let waiters = queued.and_then(|query| exchange.get(query));
             if waiters.is_some_and(|waiters| !waiters.rows.is_empty()) {
                 return Ok(Acquired::Queued(found));
             }
             return Ok(Acquired::Busy(found));
         };
+        let grant = own.grant.clone();
+
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         match (Acquired::granted(grant, request, found), rivals) {
-            (Acquired::Granted(grant), Some(highest)) => {
-                let highest = exchange.answer(highest).map_err(sql::after_grant)?.cell(0);
+            (Acquired::Granted(grant), Some(rivals)) => {
+                let highest = exchange.answer(rivals).map_err(sql::after_grant)?.cell(0);
                 match highest {
                     Some(token) => self.follow_rivals(request, grant, Token(token)),
                     None => Ok(Acquired::Granted(grant)),
@@ -140,11 +155,12 @@ impl PostgresStore {
     ) -> Result<Acquired> {
         let mut statements = vec![locks::await_fences(request)];
         let is_overtaken = highest >= grant.token;
-        statements.push(if is_overtaken {
-            locks::raise_token(&grant)
+        if is_overtaken {
+            statements.push(locks::raise_token(&grant));
         } else {
-            UNFLUSHED.to_owned()
-        });
+            statements.push(UNFLUSHED.to_owned());
+        }
+
         let last = match self.client.exchange_all(&statements) {
             Ok(mut answers) => answers.pop(),
             // A fence has outlasted the call, so undo the grant. The attempt then fails as if the
@@ -157,6 +173,7 @@ impl PostgresStore {
             }
             Err(error) => return Err(sql::after_grant(error)),
         };
+
         if is_overtaken {
             let Some(token) = last.and_then(|answer| answer.cell(0)) else {
                 // The lease has expired meanwhile, and was taken over.
@@ -187,6 +204,7 @@ impl PostgresStore {
         if !entries.is_empty() || last.is_some() {
             packet.push(SHORT_LOCK_TIMEOUT);
         }
+
         // Update the key's row last, so that it is not locked during a wait for the history table.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
         let vacate = locks::vacate(&SQL.is_freed_by(grant, end));
@@ -198,32 +216,42 @@ impl PostgresStore {
             (End::Finished { succeeded }, None) => packet.push(SQL.close(grant, succeeded)),
             _ => vacated,
         };
+
         let woken = queue::wake(&grant.key, 1, &mut packet);
         // A client that gives back an unusable lease stays in the queue.
         let left = match end {
             End::Finished { .. } => self.queue.leave(&grant.key, &mut packet),
             End::Dropped => None,
         };
+
         let exchange = self.client.exchange(&packet);
         queue::wake_locally(exchange.get(woken));
         self.note_left(&exchange, left);
 
         let hit_short_timeout =
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
-        let has_failed = |entry| hit_short_timeout || exchange.failed_at(entry).is_some();
-        if recorded.into_iter().any(has_failed) {
+        let history_failed = recorded
+            .into_iter()
+            .any(|entry| hit_short_timeout || exchange.failed_at(entry).is_some());
+        if history_failed {
             if last.is_some() {
                 return Ok(false);
             }
             // A failing history must neither keep the lock held nor fail the release.
             let was_held = self.end_lease(None, grant, end, &[])?;
-            let mut second_try = Packet::default();
-            second_try.extend(entries.iter().cloned());
-            let code = self.client.exchange(&second_try).code;
-            self.state.has_found_history_full |= code.as_deref() == Some(DISK_FULL);
+            self.record_separately(entries);
             return Ok(was_held);
         }
+
         Ok(exchange.answer(vacated)?.affected > 0 || exchange.answer(closed)?.affected > 0)
+    }
+
+    /// Tries once more to insert the history entries that a release had to leave out.
+    fn record_separately(&mut self, entries: &[String]) {
+        let mut packet = Packet::default();
+        packet.extend(entries.iter().cloned());
+        let code = self.client.exchange(&packet).code;
+        self.state.has_found_history_full |= code.as_deref() == Some(DISK_FULL);
     }
 
     /// Handles the result of [`Queue::leave`]. After a failure, the lease's next call repeats it.
@@ -250,6 +278,7 @@ impl PostgresStore {
         let Some(keep) = sql::age_to_trim(self.state.retention) else {
             return Ok(());
         };
+
         let mut queries = vec![SHORT_LOCK_TIMEOUT.to_owned()];
         queries.extend(SQL.oldest(&latest.grant.key, keep));
         let old = self.client.select(&queries, |row| row.entry())?;
@@ -262,12 +291,14 @@ impl Locks for PostgresStore {
         if !self.client.database.locks_session {
             return self.acquire_lease(request);
         }
+
         self.locked_by = None;
         if !session_lock::take(&mut self.client, &request.key, request.slot, request.ttl)? {
             self.queue.ask_for(request);
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
         }
+
         let answer = self.acquire_lease(request).and_then(|answer| {
             sql::unless_rival_is_locked(answer, request, |slots| {
                 session_lock::is_any_locked(&mut self.client, &request.key, slots)
@@ -288,10 +319,13 @@ impl Locks for PostgresStore {
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let left = self.queue.leave(key, &mut packet);
-        let recorded = self.state.predecessor.as_ref().map(|entry| {
+        let recorded = if let Some(entry) = &self.state.predecessor {
             begin_housekeeping(&mut packet);
-            packet.push(history::record(entry))
-        });
+            Some(packet.push(history::record(entry)))
+        } else {
+            None
+        };
+
         let exchange = self.client.exchange(&packet);
         self.note_left(&exchange, left);
         let is_hopeless = exchange
@@ -301,6 +335,7 @@ impl Locks for PostgresStore {
         if recorded.is_some_and(|insertion| is_hopeless || exchange.get(insertion).is_some()) {
             self.state.predecessor = None;
         }
+
         let extended = exchange.answer(renewal)?.affected > 0;
         let session = self.client.process.map(|process| (process, ttl));
         if self.client.database.locks_session && extended && self.locked_by != session {
@@ -312,6 +347,7 @@ impl Locks for PostgresStore {
                 None
             };
         }
+
         match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
             rows => sql::renewed(grant, revive, extended, rows?, &self.client),
@@ -330,13 +366,19 @@ impl Locks for PostgresStore {
         if owners.is_empty() {
             return Ok(());
         }
+
         let mut packet = Packet::default();
         let vacated = packet.push(locks::vacate(&SQL.of_owners(key, owners)));
         let left = match &self.queue.shown_as {
             Some(waiter) if owners.contains(waiter) => self.queue.leave(key, &mut packet),
             _ => None,
         };
-        let woken = left.is_none().then(|| queue::wake(key, 1, &mut packet));
+        let woken = match left {
+            // `leave` wakes the next waiters itself.
+            Some(_) => None,
+            None => Some(queue::wake(key, 1, &mut packet)),
+        };
+
         let exchange = self.client.exchange(&packet);
         queue::wake_locally(woken.and_then(|statement| exchange.get(statement)));
         self.note_left(&exchange, left);
@@ -368,11 +410,12 @@ impl Locks for PostgresStore {
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
+        let delete_any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
         let mut packet = Packet::default();
-        let in_force = packet.push(format!("{any} AND expire_at>{NOW}"));
-        packet.push(any);
+        let in_force = packet.push(format!("{delete_any} AND expire_at>{NOW}"));
+        packet.push(delete_any);
         let woken = queue::wake(key, 1, &mut packet);
+
         let exchange = self.client.exchange(&packet);
         queue::wake_locally(exchange.get(woken));
         Ok(exchange.answer(in_force)?.affected > 0)
@@ -394,16 +437,21 @@ impl Admin for PostgresStore {
         // Sweep the lock table last, so that its rows are not locked during the other statements.
         let statements = [&SQL.sweep(keep)[..], &locks::sweep()].concat();
         let answers = self.client.exchange_all(&statements)?;
+
         let counts: Vec<_> = answers.iter().map(|answer| answer.affected).collect();
         let deleted = counts[3];
         let vacated = answers[4].read(read_row)?;
         let mut swept = Swept::of(&counts[..3], vacated.len(), vacated.into_iter());
         swept.closed += deleted;
         swept.more |= deleted == u64::from(SWEEP);
+
         if self.has_history && !swept.expired.is_empty() {
-            let end = |row| history::record(&Entry::reported_by_others(row, Ending::Expired, None));
-            let entries: Vec<_> = swept.expired.iter().map(end).collect();
-            self.client.exchange_all(&entries)?;
+            let mut insertions = Vec::new();
+            for row in &swept.expired {
+                let entry = Entry::reported_by_others(row, Ending::Expired, None);
+                insertions.push(history::record(&entry));
+            }
+            self.client.exchange_all(&insertions)?;
         }
         Ok(swept)
     }
@@ -514,15 +562,21 @@ impl SqlStore for PostgresStore {
         self.state.decision.forget_rows();
         let mut entries = Vec::new();
         if self.has_history {
-            let context = last.and_then(|last| last.context);
-            entries.extend(entry.map(|entry| history::record_with(entry, context)));
-            entries.extend(self.state.predecessor.as_ref().map(history::record));
+            if let Some(entry) = entry {
+                let context = last.and_then(|last| last.context);
+                entries.push(history::record_with(entry, context));
+            }
+            if let Some(predecessor) = &self.state.predecessor {
+                entries.push(history::record(predecessor));
+            }
         }
+
         let was_held = self.end_lease(last, grant, end, &entries)?;
         if !was_held && last.is_some() {
             return Ok(Released::NotHeld);
         }
         self.state.predecessor = None;
+
         // The lease is released, even if the rest fails.
         if let Some(entry) = entry {
             if was_held {
@@ -530,6 +584,7 @@ impl SqlStore for PostgresStore {
             }
             self.trim(entry).ok();
         }
+
         self.client.dialer.is_holding = false;
         Ok(if was_held {
             Released::Released

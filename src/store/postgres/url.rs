@@ -37,6 +37,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
         query,
         ..
     } = parts;
+
     let mut own = host_and_port(hosts)?;
     let mut others = Vec::new();
     let mut named_hosts = Vec::new();
@@ -69,10 +70,13 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             }
         }
     }
+
     own.push((Host, named_hosts.join(",")));
     own.retain(|(_, text)| !text.is_empty());
-    own.iter()
-        .try_for_each(|(_, text)| Secret::reject_in(text))?;
+    for (_, text) in &own {
+        Secret::reject_in(text)?;
+    }
+
     // The common parser only checks the hosts, and rejects a port without a host.
     let stand_in = if hosts.starts_with(':') { "h" } else { "" };
     let path = parts.relative_path();
@@ -84,8 +88,9 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
 
 /// Separates a single host from its port, because a parameter may replace either.
 fn host_and_port(hosts: &str) -> Result<Vec<(Field, String)>, String> {
-    let parts = hosts.rsplit_once(':');
-    let parts = parts.filter(|(host, port)| !host.contains(',') && parse_port(port).is_some());
-    let (host, port) = parts.unwrap_or((hosts, ""));
+    let (host, port) = match hosts.rsplit_once(':') {
+        Some((host, port)) if !host.contains(',') && parse_port(port).is_some() => (host, port),
+        _ => (hosts, ""),
+    };
     Ok(vec![(Host, decode(host)?), (Port, port.to_owned())])
 }
