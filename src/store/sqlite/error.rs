@@ -48,20 +48,12 @@ pub(super) fn disk_full() -> Error {
 pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
     let file = path.display();
     let text = error.to_string();
-    if let Some((_, missing)) = text
-        .split_once("no such ")
-        .or_else(|| text.split_once(" has no "))
-    {
-        // SQLite may append " in " and the statement to the name.
-        let missing = missing
-            .split(" in ")
-            .next()
-            .unwrap_or(missing)
-            .replace(':', "");
+    if let Some(missing) = missing_object(&text) {
         return StoreError::Schema(format!(
             "the lock file {file} has no {missing}; 'dblock init' creates missing tables"
         ));
     }
+
     match error.sqlite_error_code() {
         Some(
             ErrorCode::DatabaseBusy
@@ -116,4 +108,14 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
             &format!("SQLite reports \"{text}\"; run 'dblock doctor'"),
         ),
     }
+}
+
+/// Returns what a message says is missing: `table dblock_lock` for `no such table: dblock_lock`.
+fn missing_object(message: &str) -> Option<String> {
+    let (_, rest) = message
+        .split_once("no such ")
+        .or_else(|| message.split_once(" has no "))?;
+    // SQLite may append " in " and the statement to the name.
+    let name = rest.split(" in ").next().unwrap_or(rest);
+    Some(name.replace(':', ""))
 }

@@ -53,12 +53,22 @@ pub(super) fn paused_writer(path: &Path) -> Option<Pid> {
     // Match only the inode: on some file systems, stat(2) and `/proc/locks` report different device
     // numbers.
     let inode = format!(":{}", identity(&index).ok()?.1);
+
     let locks = fs::read_to_string("/proc/locks").ok()?;
-    locks.lines().find_map(|line| {
-        let mut words = line.split_once(" WRITE ")?.1.split_whitespace();
-        let pid = Pid::from_raw(words.next()?.parse().ok()?);
-        (words.next()?.ends_with(&inode) && Entry::of(pid)?.is_stopped()).then_some(pid)
-    })
+    locks
+        .lines()
+        .filter_map(|line| writer_of(line, &inode))
+        .find(|&pid| Entry::of(pid).is_some_and(|process| process.is_stopped()))
+}
+
+/// Returns the process in a line of `/proc/locks`, if that is a write lock on this inode:
+/// `1: POSIX ADVISORY WRITE 5433 08:01:7864448 120 120`.
+fn writer_of(line: &str, inode: &str) -> Option<Pid> {
+    let (_, rest) = line.split_once(" WRITE ")?;
+    let mut words = rest.split_whitespace();
+    let pid = Pid::from_raw(words.next()?.parse().ok()?);
+    let file = words.next()?;
+    file.ends_with(inode).then_some(pid)
 }
 
 /// Returns why the locks of a file would not exclude all of its users, if so. `path`
@@ -72,13 +82,14 @@ pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
         let why = "is mounted without its directory, which contains its locks: mount the directory";
         return Ok(Some(why.to_owned()));
     }
+
     if file.metadata()?.nlink() > 1 {
         let why = "has a second name (a hard link) with separate locks: remove one of the names";
         return Ok(Some(why.to_owned()));
     }
-    let kind = fstatfs(&file)?.filesystem_type().0;
+
     // The width and sign of this type depend on the architecture.
-    let kind = kind as u32;
+    let kind = fstatfs(&file)?.filesystem_type().0 as u32;
     let shared = match kind {
         FUSE => {
             let mounts = fs::read("/proc/self/mountinfo").unwrap_or_default();
@@ -109,6 +120,7 @@ fn mount(file: &File) -> Option<String> {
     {
         return Some(facts.stx_mnt_id.to_string());
     }
+
     // Slower, but the only way before Linux 5.8 (proc_pid_fdinfo(5)).
     let facts = fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).ok()?;
     let number = facts
@@ -189,9 +201,11 @@ impl Log {
     /// Opens the log of a database that has been read from.
     pub(super) fn open(path: &Path, writable: bool) -> io::Result<Self> {
         // SQLite has no locks on this file that a close could release.
-        let mut options = OpenOptions::new();
-        options.read(true).write(writable);
-        options.open(beside(path, "-wal")).map(Self)
+        OpenOptions::new()
+            .read(true)
+            .write(writable)
+            .open(beside(path, "-wal"))
+            .map(Self)
     }
 
     /// Reserves the space that renewals need, so that none fails on a full disk.
@@ -199,6 +213,7 @@ impl Log {
         if self.0.metadata()?.len() >= LOG_SPACE {
             return Ok(());
         }
+
         let length = libc::off_t::try_from(LOG_SPACE).unwrap_or(libc::off_t::MAX);
         match fallocate(&self.0, FallocateFlags::empty(), 0, length) {
             Err(full @ (Errno::ENOSPC | Errno::EDQUOT)) => Err(full.into()),
@@ -221,8 +236,10 @@ impl Log {
     /// Returns the bytes that are left on the disk. A file system without a size, such as ramfs,
     /// reports no blocks at all, and is not full.
     pub(super) fn free_space(&self) -> u64 {
-        let disk = fstatvfs(&self.0).ok().filter(|disk| disk.blocks() > 0);
-        disk.map_or(u64::MAX, |it| it.blocks_available() * it.fragment_size())
+        match fstatvfs(&self.0) {
+            Ok(disk) if disk.blocks() > 0 => disk.blocks_available() * disk.fragment_size(),
+            _ => u64::MAX,
+        }
     }
 
     /// Marks a grant as that of a living process, until this process closes the log
@@ -237,10 +254,11 @@ impl Log {
 
     /// Returns whether another process has marked the grant.
     pub(super) fn is_marked(&self, token: u64) -> bool {
-        byte(libc::F_WRLCK, token).is_some_and(|mut lock| {
-            fcntl(&self.0, FcntlArg::F_OFD_GETLK(&mut lock)).is_ok()
-                && i32::from(lock.l_type) != libc::F_UNLCK
-        })
+        let Some(mut lock) = byte(libc::F_WRLCK, token) else {
+            return false;
+        };
+        fcntl(&self.0, FcntlArg::F_OFD_GETLK(&mut lock)).is_ok()
+            && i32::from(lock.l_type) != libc::F_UNLCK
     }
 }
 
@@ -265,14 +283,18 @@ fn byte(kind: i32, token: u64) -> Option<libc::flock> {
 /// milliseconds. A time namespace may shift it (time_namespaces(7)).
 pub(super) fn clock_shift() -> i64 {
     let offsets = fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
-    let shift = offsets.lines().find_map(|line| {
-        let mut words = line.split_whitespace();
-        let is_boot = matches!(words.next(), Some("boottime" | "7"));
-        let seconds: i64 = words.next()?.parse().ok()?;
-        let nanos: i64 = words.next()?.parse().ok()?;
-        is_boot.then_some(seconds * 1000 + nanos / 1_000_000)
-    });
-    shift.unwrap_or(0)
+    offsets.lines().find_map(boot_time_offset).unwrap_or(0)
+}
+
+/// Parses a line such as `boottime 86400 0` into milliseconds. Returns `None` for another clock.
+fn boot_time_offset(line: &str) -> Option<i64> {
+    let mut words = line.split_whitespace();
+    if !matches!(words.next(), Some("boottime" | "7")) {
+        return None;
+    }
+    let seconds: i64 = words.next()?.parse().ok()?;
+    let nanos: i64 = words.next()?.parse().ok()?;
+    Some(seconds * 1000 + nanos / 1_000_000)
 }
 
 #[cfg(test)]

@@ -47,11 +47,16 @@ impl Transaction<'_> {
 
     /// Like `apply`, but without reading the time of day.
     pub(super) fn change<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows) -> T) -> Result<T> {
-        let by_slot = |stored: Stored| (stored.0.grant.slot, stored);
-        let mut before: BTreeMap<_, _> = self.stored(Some(key))?.into_iter().map(by_slot).collect();
-        let rows = before.iter().map(|(slot, (row, _))| (*slot, row.clone()));
-        let mut rows: Rows = rows.collect();
+        let mut before = BTreeMap::new();
+        let mut rows = Rows::new();
+        for (row, boot_id) in self.stored(Some(key))? {
+            let slot = row.grant.slot;
+            before.insert(slot, (row.clone(), boot_id));
+            rows.insert(slot, row);
+        }
+
         let answer = rule(&mut rows);
+
         for (slot, row) in &rows {
             let boot_id = match before.remove(slot) {
                 Some((old, _)) if old == *row => continue,
@@ -61,19 +66,26 @@ impl Transaction<'_> {
                 Some((old, boot_id)) if old.grant == row.grant => SQL.text(&boot_id),
                 _ => SQL.text(&self.file.boot_id),
             };
-            let mut columns = SQL.lock_columns(row);
-            columns.push(("boot_id", boot_id));
-            columns.push(("granted_at", row.granted_at.to_string()));
-            for table in tables(&row.grant) {
-                self.write(&format!("REPLACE {}", into(table, &columns)))?;
-            }
+            self.replace(row, boot_id)?;
             self.must_sync |= row.outlives_reboot();
         }
+
+        // The rows that are left in `before` are those that the rule has removed.
         for (row, _) in before.values() {
             self.remove(&row.grant)?;
             self.must_sync |= row.outlives_reboot();
         }
         Ok(answer)
+    }
+
+    fn replace(&self, row: &Row, boot_id_sql: String) -> Result<()> {
+        let mut columns = SQL.lock_columns(row);
+        columns.push(("boot_id", boot_id_sql));
+        columns.push(("granted_at", row.granted_at.to_string()));
+        for table in tables(&row.grant) {
+            self.write(&format!("REPLACE {}", into(table, &columns)))?;
+        }
+        Ok(())
     }
 
     fn remove(&self, grant: &Grant) -> Result<()> {
@@ -86,17 +98,28 @@ impl Transaction<'_> {
 
     /// Reads the rows of all keys, or of one, by key and slot.
     fn stored(&self, key: Option<&Key>) -> Result<Vec<Stored>> {
-        let (which, key) = key.map_or(("", ""), |key| ("WHERE lock_key=:key", key.as_str()));
+        let (which, key) = match key {
+            Some(key) => ("WHERE lock_key=:key", key.as_str()),
+            None => ("", ""),
+        };
+
         // Probe first: most keys have no schedule, and `SELECT 1` compiles faster than `SELECT *`.
         let probe = format!("SELECT 1 FROM dblock_schedule {which}");
         let has_copy =
             self.file.trusts_copies && !self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty();
-        let copies = has_copy.then_some("dblock_schedule");
+        let tables: &[&str] = if has_copy {
+            &["dblock_schedule", "dblock_lock"]
+        } else {
+            &["dblock_lock"]
+        };
+
+        // If both tables have a slot's row, the one in `dblock_lock` wins.
         let mut found = BTreeMap::new();
-        for table in copies.into_iter().chain(["dblock_lock"]) {
+        for table in tables {
             let query = format!("SELECT * FROM {table} {which}");
-            for stored in self.scan(&query, key, usize::MAX, |row| self.read(row).map(Some))? {
-                found.insert((stored.0.grant.key.clone(), stored.0.grant.slot), stored);
+            let rows = self.scan(&query, key, usize::MAX, |row| self.read(row).map(Some))?;
+            for (row, boot_id) in rows {
+                found.insert((row.grant.key.clone(), row.grant.slot), (row, boot_id));
             }
         }
         Ok(found.into_values().collect())
@@ -131,30 +154,43 @@ impl Transaction<'_> {
         key: Option<&Key>,
         view: fn(Row, Now) -> Option<T>,
     ) -> Result<Vec<T>> {
-        let rows = self.stored(key)?.into_iter();
-        Ok(rows.filter_map(|(row, _)| view(row, self.now())).collect())
+        Ok(self
+            .stored(key)?
+            .into_iter()
+            .filter_map(|(row, _)| view(row, self.now()))
+            .collect())
     }
 
     pub(super) fn page(&self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         let which = SQL.is_lease_after(after);
         let query = format!("SELECT * FROM dblock_lock WHERE {which} ORDER BY lock_key, slot");
-        let read = |row: &dyn Columns| Ok(Some((self.read(row)?.0, self.now())));
-        let rows = self.scan(&query, "", limit as usize, read)?;
+        let rows = self.scan(&query, "", limit as usize, |columns| {
+            let (row, _) = self.read(columns)?;
+            Ok(Some((row, self.now())))
+        })?;
         Ok(sql::page(rows, limit))
     }
 
     pub(super) fn sweep(&self, keep: Duration) -> Result<Swept> {
-        let over = self.scan("SELECT * FROM dblock_lock", "", SWEEP as usize, |row| {
-            let row = self.read(row)?.0;
+        let over = self.scan("SELECT * FROM dblock_lock", "", SWEEP as usize, |columns| {
+            let (row, _) = self.read(columns)?;
             let now = self.now();
             let is_over = matches!(row.state(now), None | Some((State::Expired, _)));
-            Ok((is_over && !is_state_slot(row.grant.slot)).then_some((row, now)))
+            if is_over && !is_state_slot(row.grant.slot) {
+                Ok(Some((row, now)))
+            } else {
+                Ok(None)
+            }
         })?;
         for (row, _) in &over {
             self.remove(&row.grant)?;
         }
-        let counts: Result<Vec<_>> = SQL.sweep(keep).iter().map(|sql| self.write(sql)).collect();
-        Ok(Swept::of(&counts?, over.len(), over.into_iter()))
+
+        let mut counts = Vec::new();
+        for statement in SQL.sweep(keep) {
+            counts.push(self.write(&statement)?);
+        }
+        Ok(Swept::of(&counts, over.len(), over.into_iter()))
     }
 
     /// The first token of a boot is larger than all that a crash of the host may have lost.
@@ -162,14 +198,15 @@ impl Transaction<'_> {
         let query = "SELECT token, dblock_boot.boot_id AS boot FROM dblock_counter, dblock_boot";
         let mut found = self.scan(query, "", 1, |row| {
             let is_first_of_boot = row.text("boot")? != self.file.boot_id;
-            let token = Token(row.count("token")? + if is_first_of_boot { LOST } else { 1 });
+            let step = if is_first_of_boot { LOST } else { 1 };
             Ok(Some(NextToken {
-                token,
+                token: Token(row.count("token")? + step),
                 is_first_of_boot,
             }))
         })?;
-        let lacking = || broken(self.path, "lacks a row that dblock needs");
-        found.pop().ok_or_else(lacking)
+        found
+            .pop()
+            .ok_or_else(|| broken(self.path, "lacks a row that dblock needs"))
     }
 
     /// Records that a token was granted.

@@ -72,10 +72,12 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
              systemd service needs ProcSubset=all"
         ))
     })?;
+
     if !path.exists() {
         create_directory(path)?;
         file::create(path);
     }
+
     let in_file = |error| fault(path, &error);
     let mut connection = connect(path, timeout).map_err(in_file)?;
     let real = connection.path().map_or_else(|| path.into(), PathBuf::from);
@@ -84,6 +86,7 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
     if let Some(why) = schema::refusal(&connection, is_complete).map_err(in_file)? {
         return Err(StoreError::Schema(format!("{} {why}", path.display())));
     }
+
     // SQLite falls back to reading, which is enough for a monitoring account.
     let writable = !connection.is_readonly(MAIN_DB).map_err(in_file)?;
     let mut state = Initialized::Unchanged;
@@ -93,17 +96,18 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
             state = schema::complete(&mut connection).map_err(in_file)?;
         }
     }
+
     let log = Log::open(&real, writable)
         .map_err(|error| unopened(&file::beside(&real, "-wal"), &error))?;
     let mut is_indexed = schema::is_indexed(&connection).map_err(in_file)?;
     if writable {
-        let is_small = |size| size <= QUICK_TO_INDEX && log.has_room(size + 8 * SPARE);
-        if !is_indexed && fs::metadata(&real).is_ok_and(|file| is_small(file.len())) {
+        if !is_indexed && can_index_quickly(&real, &log) {
             // Ignore a failure: locks work without the index.
             is_indexed = schema::index(&mut connection).is_ok();
         }
         keep_empty_pages(&connection, &log).map_err(in_file)?;
     }
+
     let open = OpenFile {
         trusts_copies: schema::trusts_copies(&connection).map_err(in_file)?,
         connection,
@@ -117,19 +121,31 @@ pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initiali
     Ok((open, state))
 }
 
-fn create_directory(path: &Path) -> Result<(), StoreError> {
-    let named = |folder: &&Path| !folder.as_os_str().is_empty();
-    let Some(folder) = path.parent().filter(named) else {
-        return Ok(());
+/// Returns whether a file is small enough to index while it is opened, and the disk has room.
+fn can_index_quickly(path: &Path, log: &Log) -> bool {
+    let Ok(file) = fs::metadata(path) else {
+        return false;
     };
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    made.map_err(|error| {
-        StoreError::Denied(format!(
-            "cannot create the directory {} for the lock file: {}",
-            folder.display(),
-            describe(&error)
-        ))
-    })
+    file.len() <= QUICK_TO_INDEX && log.has_room(file.len() + 8 * SPARE)
+}
+
+fn create_directory(path: &Path) -> Result<(), StoreError> {
+    let folder = match path.parent() {
+        Some(folder) if !folder.as_os_str().is_empty() => folder,
+        _ => return Ok(()),
+    };
+
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(folder)
+        .map_err(|error| {
+            StoreError::Denied(format!(
+                "cannot create the directory {} for the lock file: {}",
+                folder.display(),
+                describe(&error)
+            ))
+        })
 }
 
 fn connect(path: &Path, timeout: Duration) -> rusqlite::Result<Connection> {
@@ -147,17 +163,16 @@ fn connect(path: &Path, timeout: Duration) -> rusqlite::Result<Connection> {
 /// Returns the identity of the open file. Refuses a file that others would not find,
 /// or not lock.
 fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u64), StoreError> {
-    let shown = path.display();
-    let replaced = |error: io::Error| match error.kind() {
-        io::ErrorKind::NotFound => {
-            StoreError::Transient(format!("the lock file {shown} was just replaced"))
-        }
+    let failed = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => just_replaced(path),
         _ => unopened(path, &error),
     };
-    if let Some(why) = file::unsafe_because(real).map_err(replaced)? {
+    if let Some(why) = file::unsafe_because(real).map_err(failed)? {
+        let shown = path.display();
         return Err(StoreError::Denied(format!("the lock file {shown} {why}")));
     }
-    let identity = file::identity(path).map_err(replaced)?;
+
+    let identity = file::identity(path).map_err(failed)?;
     // `HasMoved` checks that the path still names the file that SQLite has open. If so, `identity`
     // belongs to the open file.
     let mut moved = 0;
@@ -165,9 +180,16 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
         .file_control(DEFAULT_NAME, FileControl::HasMoved(&mut moved))
         .map_err(|error| fault(path, &error))?;
     if moved != 0 {
-        return Err(replaced(io::ErrorKind::NotFound.into()));
+        return Err(just_replaced(path));
     }
     Ok(identity)
+}
+
+fn just_replaced(path: &Path) -> StoreError {
+    StoreError::Transient(format!(
+        "the lock file {} was just replaced",
+        path.display()
+    ))
 }
 
 fn set_up(connection: &Connection) -> rusqlite::Result<()> {
@@ -175,6 +197,7 @@ fn set_up(connection: &Connection) -> rusqlite::Result<()> {
     connection.pragma_update(None, "journal_mode", "WAL")?;
     // Only some commits must outlive a crash of the host: `Transaction::must_sync`.
     connection.pragma_update(None, "synchronous", "NORMAL")?;
+
     // By default the last connection checkpoints the log when it closes, and each dblock process
     // tends to be the last. That would take as long as all its other work. Instead, keep the log
     // short, so that the next process opens the file quickly.
@@ -194,6 +217,7 @@ fn keep_empty_pages(connection: &Connection, log: &Log) -> rusqlite::Result<()> 
     if empty_pages(connection)? >= FEW_PAGES || !log.has_room(8 * SPARE) {
         return Ok(());
     }
+
     // Another process may be doing the same, or may have died doing it.
     let transaction = Transaction::new_unchecked(connection, TransactionBehavior::Immediate)?;
     transaction.execute_batch(&format!(
@@ -201,6 +225,7 @@ fn keep_empty_pages(connection: &Connection, log: &Log) -> rusqlite::Result<()> 
          CREATE TABLE dblock_spare AS SELECT zeroblob({SPARE}) AS pages"
     ))?;
     transaction.commit()?;
+
     connection.execute_batch("PRAGMA wal_checkpoint; DROP TABLE IF EXISTS dblock_spare")
 }
 

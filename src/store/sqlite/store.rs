@@ -81,8 +81,10 @@ impl SqliteStore {
     ) -> Result<T> {
         if self.is_replaced() {
             // The rows in the open file exclude nobody, because other processes use the new file.
-            (self.open, self.watch) = (None, None);
+            self.open = None;
+            self.watch = None;
         }
+
         // After any error, the next call starts with a new connection.
         let file = match self.open.take() {
             Some(file) => file?,
@@ -124,16 +126,22 @@ impl SqliteStore {
     fn rescue(&self, grant: &Grant) -> Option<Row> {
         let own = self.own.as_ref().filter(|row| row.grant == *grant)?;
         let named = Path::new(".").join(&self.path);
-        (self.is_replaced() && named.parent()?.is_dir()).then(|| own.clone())
+        if self.is_replaced() && named.parent()?.is_dir() {
+            Some(own.clone())
+        } else {
+            None
+        }
     }
 
     /// Updates the waiter's row, unless it did so recently, because each write wakes
     /// all waiters.
     fn show(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
-        let is_recent = |at| clock::now() - at < WAITER_FORGOTTEN / 9;
-        if self.shown_at.is_some_and(is_recent) {
+        if let Some(shown_at) = self.shown_at
+            && clock::now() - shown_at < WAITER_FORGOTTEN / 9
+        {
             return Ok(None);
         }
+
         let all = self.transact(Immediate, |tx| {
             let boot_id = ("boot_id", SQL.text(&tx.file.boot_id));
             tx.write(&SQL.show_waiter(waiter, Some(boot_id)))?;
@@ -152,29 +160,36 @@ impl Backend for SqliteStore {
 
 impl Locks for SqliteStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
-        let history = self.limits.history;
+        let writes_history = self.limits.history;
         let (answer, own) = self.transact(Immediate, |tx| {
             if !request.former.is_empty() {
                 tx.write(&SQL.forget_waiters(&request.former))?;
             }
+
             let next = tx.next_token()?;
-            let (answer, before) = tx.apply(&request.key, |rows, now| {
+            let (answer, predecessor) = tx.apply(&request.key, |rows, now| {
                 rules::acquire(rows, request, next.token, now)
             })?;
             if !matches!(answer, Acquired::Granted(_) | Acquired::Contested(..)) {
                 return Ok((answer, None));
             }
+
             let token = tx.take_token(next)?;
-            if let Some(row) = before.filter(|_| history) {
+            if writes_history && let Some(row) = predecessor {
                 tx.record(&Entry::reported_by_others(&row, Ending::Expired, None))?;
             }
+
             // Do not start a job that could not renew its lease on a full disk.
-            let reserved = tx.file.log.reserve();
-            reserved.map_err(|_| fault(tx.path, &disk_full()))?;
+            if tx.file.log.reserve().is_err() {
+                return Err(fault(tx.path, &disk_full()));
+            }
             tx.file.log.mark(token.0);
             Ok((answer, Some(Row::granted(request, token, tx.now()))))
         })?;
-        self.own = own.or(self.own.take());
+
+        if own.is_some() {
+            self.own = own;
+        }
         Ok(answer)
     }
 
@@ -187,12 +202,17 @@ impl Locks for SqliteStore {
                 })
             })?;
         }
+
         self.locked(Renewed::Lost(Vec::new()), |tx| {
             tx.file.log.mark(grant.token.0);
-            let (clock, day) = (tx.clock, 0);
-            let now = Now { clock, day };
-            let rule = |rows: &mut _| rules::renew(rows, grant, ttl, revive, now);
-            Ok(match tx.change(&grant.key, rule)? {
+            let now = Now {
+                clock: tx.clock,
+                day: 0,
+            };
+            let answer = tx.change(&grant.key, |rows| {
+                rules::renew(rows, grant, ttl, revive, now)
+            })?;
+            Ok(match answer {
                 // The rows that are shown to users also depend on the time of day.
                 Renewed::Lost(_) => Renewed::Lost(tx.rows(Some(&grant.key), Row::holder)?),
                 answer => answer,
@@ -201,10 +221,11 @@ impl Locks for SqliteStore {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let (history, retention) = (self.limits.history, self.retention);
+        let writes_history = self.limits.history;
+        let retention = self.retention;
         let (released, is_full) = self.locked((Released::NotHeld, false), |tx| {
             let mut is_full = false;
-            if let Some(entry) = entry.filter(|_| history) {
+            if writes_history && let Some(entry) = entry {
                 // A full disk must not prevent the release.
                 if tx.has_room_for_entry()? {
                     tx.record_release(entry, retention)?;
@@ -213,9 +234,13 @@ impl Locks for SqliteStore {
                     is_full = tx.file.log.free_space() < SPARE;
                 }
             }
-            let rule = |rows: &mut _, now| schedule::release(rows, grant, end, entry, now);
-            Ok((tx.apply(&grant.key, rule)?, is_full))
+
+            let released = tx.apply(&grant.key, |rows, now| {
+                schedule::release(rows, grant, end, entry, now)
+            })?;
+            Ok((released, is_full))
         })?;
+
         self.has_found_history_full |= is_full;
         Ok(released)
     }
@@ -273,7 +298,12 @@ impl Waiters for SqliteStore {
             // A new watch has missed earlier writes, so the caller checks the key first.
             self.watch = LogWatch::new(&file::beside(&open.path, "-wal"), cancelled.clone());
         }
-        let turn = self.watch.as_ref().map_or(Turn::NoQueue, |_| Turn::Look);
+
+        let turn = if self.watch.is_some() {
+            Turn::Look
+        } else {
+            Turn::NoQueue
+        };
         Ok(Waited { turn, place })
     }
 
@@ -391,6 +421,7 @@ impl History for SqliteStore {
         if !self.limits.history {
             return Ok(());
         }
+
         let retention = self.retention;
         self.locked((), |tx| {
             if let Some(keep) = retention.limit()
@@ -409,11 +440,13 @@ impl History for SqliteStore {
 
 impl Admin for SqliteStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
-        let history = self.limits.history;
+        let writes_history = self.limits.history;
         self.locked(Swept::default(), |tx| {
             let swept = tx.sweep(keep)?;
-            for row in swept.expired.iter().filter(|_| history) {
-                tx.record(&Entry::reported_by_others(row, Ending::Expired, None))?;
+            if writes_history {
+                for row in &swept.expired {
+                    tx.record(&Entry::reported_by_others(row, Ending::Expired, None))?;
+                }
             }
             Ok(swept)
         })
@@ -421,14 +454,17 @@ impl Admin for SqliteStore {
 
     fn init(&mut self) -> Result<Initialized> {
         let (mut open, mut state) = open(&self.path, self.limits.call)?;
+
         // Indexing a large file takes longer than a lease may have left. Locks work without
         // the index, and `pending_upgrade` reports that it is missing.
         if !open.is_indexed
             && !self.holders(None)?.iter().any(Holder::is_running)
             && schema::index(&mut open.connection).is_ok()
         {
-            (open.is_indexed, state) = (true, Initialized::Upgraded);
+            open.is_indexed = true;
+            state = Initialized::Upgraded;
         }
+
         self.open = Some(Ok(open));
         Ok(state)
     }
@@ -443,23 +479,26 @@ impl Admin for SqliteStore {
     fn examine(&mut self) -> Result<Vec<Finding>> {
         // Changes nothing, but fails for a user who may only read.
         let write = "DELETE FROM dblock_lock WHERE 0";
-        match self.transact(Immediate, |tx| tx.write(write)) {
-            Err(error) if !error.is_retryable() => {
-                let failure = Finding::failure(
-                    WRITABLE,
-                    error.to_string(),
-                    "no lock can be acquired",
-                    "fix this, or choose another file",
-                );
-                // The failure also explains a file that cannot be read.
-                let pending = Admin::pending_upgrade(self).unwrap_or_default();
-                Ok([failure].into_iter().chain(pending).collect())
+        if let Err(error) = self.transact(Immediate, |tx| tx.write(write)) {
+            if error.is_retryable() {
+                return Err(error);
             }
-            Err(error) => Err(error),
-            Ok(_) => match Admin::pending_upgrade(self)? {
-                Some(pending) => Ok(vec![pending]),
-                None => self.read(|tx| Ok(Vec::from_iter(tx.growth()))),
-            },
+            let mut findings = vec![Finding::failure(
+                WRITABLE,
+                error.to_string(),
+                "no lock can be acquired",
+                "fix this, or choose another file",
+            )];
+            // The failure also explains a file that cannot be read.
+            if let Ok(Some(pending)) = Admin::pending_upgrade(self) {
+                findings.push(pending);
+            }
+            return Ok(findings);
+        }
+
+        match Admin::pending_upgrade(self)? {
+            Some(pending) => Ok(vec![pending]),
+            None => self.read(|tx| Ok(Vec::from_iter(tx.growth()))),
         }
     }
 

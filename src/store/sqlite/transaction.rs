@@ -64,21 +64,29 @@ impl<'a> Transaction<'a> {
             day: OnceCell::new(),
             must_sync: false,
         };
+
         let answer = work(&mut transaction)?;
+
         transaction.inner.commit().map_err(failed)?;
         if transaction.must_sync {
-            let synced = file.log.sync();
-            synced.map_err(|error| unavailable(path, &describe(&error)))?;
+            file.log
+                .sync()
+                .map_err(|error| unavailable(path, &describe(&error)))?;
         }
         Ok(answer)
     }
 
     /// Returns the moment when the call got the lock, however late it is read.
     pub(super) fn now(&self) -> Now {
-        let then = || clock::time_of_day() - to_millis(clock::now() - self.began).cast_signed();
-        let clock = self.clock;
-        let day = *self.day.get_or_init(then);
-        Now { clock, day }
+        let day = *self.day.get_or_init(|| {
+            let time_of_day = clock::time_of_day();
+            let elapsed = clock::now() - self.began;
+            time_of_day - to_millis(elapsed).cast_signed()
+        });
+        Now {
+            clock: self.clock,
+            day,
+        }
     }
 
     fn bind(&self, statement: &mut Statement<'_>, key: &str) -> rusqlite::Result<()> {
@@ -113,15 +121,18 @@ impl<'a> Transaction<'a> {
         let failed = |error| fault(path, &error);
         let mut statement = self.inner.prepare_cached(sql).map_err(failed)?;
         self.bind(&mut statement, key).map_err(failed)?;
+
         let mut rows = statement.raw_query();
         let mut found = Vec::new();
         let names = OnceCell::<Vec<String>>::new();
         while found.len() < limit
             && let Some(row) = rows.next().map_err(failed)?
         {
-            let columns = || row.as_ref().column_names();
-            let names = names.get_or_init(|| columns().map(str::to_owned).collect());
-            found.extend(read(&NamedRow { row, names, path })?);
+            let names =
+                names.get_or_init(|| row.as_ref().column_names().map(str::to_owned).collect());
+            if let Some(accepted) = read(&NamedRow { row, names, path })? {
+                found.push(accepted);
+            }
         }
         Ok(found)
     }
