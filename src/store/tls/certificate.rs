@@ -48,8 +48,9 @@ impl<'a> Certificate<'a> {
     /// Returns whether a policy extension, such as certificatePolicies, is marked critical. The
     /// databases' own clients ignore policy extensions, because they require no policy.
     pub(super) fn has_critical_policy(&self) -> bool {
-        let mut extensions = self.fields.iter_extensions();
-        extensions.any(|it| it.critical && is_about_policies(it.parsed_extension()))
+        self.fields
+            .iter_extensions()
+            .any(|extension| extension.critical && is_about_policies(extension.parsed_extension()))
     }
 
     pub(super) fn is_version_1(&self) -> bool {
@@ -114,6 +115,7 @@ impl<'a> Certificate<'a> {
         if purposes.is_some_and(|purposes| !purposes.value.server_auth) {
             return Some("is not for servers (extendedKeyUsage)");
         }
+
         let constraints = constraints.map(|extension| extension.value);
         let usage = usage.map(|extension| extension.value);
         match role {
@@ -162,6 +164,7 @@ impl<'a> Certificate<'a> {
             None => is_last && self.is_self_issued() && (self.is_version_1() || usage.is_some()),
         };
         let longest = constraints.and_then(|constraints| constraints.path_len_constraint);
+
         if !is_authority {
             Some("is no authority (basicConstraints)")
         } else if usage.is_some_and(|usage| !usage.key_cert_sign()) {
@@ -177,17 +180,19 @@ impl<'a> Certificate<'a> {
     pub(super) fn alternative_names(&self) -> (Vec<String>, Vec<String>) {
         let mut names = Vec::new();
         let mut addresses = Vec::new();
-        let all = self.fields.subject_alternative_name().ok().flatten();
-        for name in all
-            .iter()
-            .flat_map(|extension| &extension.value.general_names)
-        {
+        let Ok(Some(extension)) = self.fields.subject_alternative_name() else {
+            return (names, addresses);
+        };
+
+        for name in &extension.value.general_names {
             match *name {
                 GeneralName::DNSName(name) => names.push(name.to_owned()),
                 GeneralName::IPAddress(bytes) => {
-                    let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-                    let address = short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
-                    addresses.extend(address.map(|address| address.to_string()));
+                    if let Ok(v4) = <[u8; 4]>::try_from(bytes) {
+                        addresses.push(IpAddr::from(v4).to_string());
+                    } else if let Ok(v6) = <[u8; 16]>::try_from(bytes) {
+                        addresses.push(IpAddr::from(v6).to_string());
+                    }
                 }
                 _ => {}
             }
@@ -201,8 +206,10 @@ impl<'a> Certificate<'a> {
     }
 
     pub(super) fn common_names(&self) -> impl Iterator<Item = &str> {
-        let all = self.fields.subject().iter_common_name();
-        all.filter_map(|name| str::from_utf8(name.as_slice()).ok())
+        self.fields
+            .subject()
+            .iter_common_name()
+            .filter_map(|name| str::from_utf8(name.as_slice()).ok())
     }
 
     /// Hashes the certificate for channel binding (RFC 5929, 4.1), with its signature's hash
@@ -250,17 +257,23 @@ pub(super) fn unsupported_algorithm(
     signature: &AlgorithmIdentifier<'_>,
     key: &SubjectPublicKeyInfo<'_>,
 ) -> String {
-    let curve = key.algorithm.parameters.as_ref();
-    let curve = curve.and_then(|parameters| parameters.as_oid().ok());
-    let is_supported =
-        |curve: &Oid<'_>| *curve == oid::OID_EC_P256 || *curve == oid::OID_NIST_EC_P384;
+    if let Some(parameters) = &key.algorithm.parameters
+        && let Ok(curve) = parameters.as_oid()
+    {
+        if curve == oid::OID_NIST_EC_P521 {
+            return "a key on the curve P-521".to_owned();
+        }
+        let is_supported = curve == oid::OID_EC_P256 || curve == oid::OID_NIST_EC_P384;
+        if !is_supported {
+            return format!("a key on the curve {curve}");
+        }
+    }
+
     let id = signature.algorithm.to_id_string();
-    match (curve, &*id) {
-        (Some(curve), _) if curve == oid::OID_NIST_EC_P521 => "a key on the curve P-521".to_owned(),
-        (Some(curve), _) if !is_supported(&curve) => format!("a key on the curve {curve}"),
-        (_, "1.2.840.10045.4.3.4") => "ECDSA and SHA-512".to_owned(),
-        (_, "1.2.840.10045.4.1" | "1.2.840.113549.1.1.5" | "1.3.14.3.2.29") => "SHA-1".to_owned(),
-        (_, "1.3.101.113") => "Ed448".to_owned(),
+    match id.as_str() {
+        "1.2.840.10045.4.3.4" => "ECDSA and SHA-512".to_owned(),
+        "1.2.840.10045.4.1" | "1.2.840.113549.1.1.5" | "1.3.14.3.2.29" => "SHA-1".to_owned(),
+        "1.3.101.113" => "Ed448".to_owned(),
         _ => format!("the algorithm {id}"),
     }
 }
@@ -286,6 +299,7 @@ fn binding_hash(algorithm: &Oid<'_>) -> Option<&'static Algorithm> {
         oid::OID_SIG_ECDSA_WITH_SHA512,
         oid::OID_NIST_HASH_SHA512,
     ];
+
     let id = algorithm.to_id_string();
     let is_among = |all: &[Oid<'_>]| all.iter().any(|known| known.to_id_string() == id);
     if id == ECDSA_WITH_SHA1 || is_among(&up_to_sha256) {
@@ -319,11 +333,8 @@ pub(super) fn is_for(name: &str, host: &ServerName<'_>) -> bool {
 /// Returns whether a client more lenient than dblock might accept `name` for `host`, such as
 /// `*.test` for `a.test`.
 pub(super) fn resembles(name: &str, host: &ServerName<'_>) -> bool {
-    let (name, host) = (
-        name.to_ascii_lowercase(),
-        host.to_str().to_ascii_lowercase(),
-    );
-    let name = name.trim_end_matches('.');
+    let name = name.trim_end_matches('.').to_ascii_lowercase();
+    let host = host.to_str().to_ascii_lowercase();
     match name.strip_prefix("*.") {
         Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest == domain),
         None => name == host,

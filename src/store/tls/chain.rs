@@ -38,13 +38,15 @@ pub(super) type Chain<'a> = Vec<&'a Certificate<'a>>;
 
 impl<'a> ChainSearch<'a> {
     pub(super) fn verify(&self, server: &'a Certificate<'a>) -> Result<Chain<'a>, Error> {
-        let verdict = self.extend(vec![server]);
-        verdict.unwrap_or_else(|| Err(CertificateError::UnknownIssuer.into()))
+        self.extend(vec![server])
+            .unwrap_or_else(|| Err(CertificateError::UnknownIssuer.into()))
     }
 
     fn issuers(&self, of: &Certificate<'_>) -> impl Iterator<Item = &'a Certificate<'a>> {
-        let all = self.trusted.iter().chain(self.sent);
-        all.filter(|issuer| of.is_issued_by(issuer.fields.subject()))
+        self.trusted
+            .iter()
+            .chain(self.sent)
+            .filter(|issuer| of.is_issued_by(issuer.fields.subject()))
     }
 
     fn is_trusted(&self, certificate: &Certificate<'_>) -> bool {
@@ -62,16 +64,19 @@ impl<'a> ChainSearch<'a> {
         if is_trusted && last.is_self_issued() {
             return Some(self.check(&chain).map(|()| chain));
         }
+
         let mut first_refusal = None;
         for issuer in self.issuers(last) {
             if chain.iter().any(|link| link.der == issuer.der) {
                 continue;
             }
+
             let verified_so_far = self.signatures.get();
             self.signatures.set(verified_so_far + 1);
             if verified_so_far >= SIGNATURES_MAX {
                 return Some(Err(CertificateError::UnknownIssuer.into()));
             }
+
             let verdict = match last.check_signature(issuer) {
                 Ok(()) => self.extend([&chain[..], &[issuer]].concat()),
                 Err(X509Error::SignatureUnsupportedAlgorithm) if !is_trusted => {
@@ -85,6 +90,7 @@ impl<'a> ChainSearch<'a> {
                 None => {}
             }
         }
+
         match first_refusal {
             Some(error) => Some(Err(error)),
             None if is_trusted => Some(self.check(&chain).map(|()| chain)),
@@ -102,16 +108,28 @@ impl<'a> ChainSearch<'a> {
                 },
             };
             let issuer = chain.get(place + 1).copied();
-            let defect = certificate
-                .date_defect(self.now)
-                .or(certificate.defect(role));
-            let defect = defect.map(str::to_owned);
-            let revoked = || revocation::defect(self.lists?, certificate, issuer, self.now);
-            if let Some(defect) = defect.or_else(revoked) {
+            if let Some(defect) = self.defect(certificate, role, issuer) {
                 return Err(refusal(&chain[..=place], &defect));
             }
         }
         self.ask_rustls(chain)
+    }
+
+    /// Returns what is wrong with one link of a chain: its dates, its role, or its revocation.
+    fn defect(
+        &self,
+        certificate: &Certificate<'_>,
+        role: Role,
+        issuer: Option<&Certificate<'_>>,
+    ) -> Option<String> {
+        if let Some(defect) = certificate
+            .date_defect(self.now)
+            .or(certificate.defect(role))
+        {
+            return Some(defect.to_owned());
+        }
+        let lists = self.lists?;
+        revocation::defect(lists, certificate, issuer, self.now)
     }
 
     /// Verifies the chain up to the first trusted certificate, and up to each one with name
@@ -151,6 +169,7 @@ impl<'a> ChainSearch<'a> {
             self.now,
             self.algorithms,
         );
+
         match verified {
             // The library does not export the type of this reason.
             Err(error) if format!("{error:?}").contains("NameConstraint") => {
@@ -164,21 +183,26 @@ impl<'a> ChainSearch<'a> {
 
 /// Returns what keeps rustls from reading a chain, if anything does.
 fn beyond_rustls(chain: &[&Certificate<'_>]) -> Option<&'static str> {
-    let (server, below_top) = (chain[0], &chain[..chain.len() - 1]);
-    let is_spelled_alike = |pair: &[&Certificate<'_>]| {
-        pair[0].fields.issuer().as_raw() == pair[1].fields.subject().as_raw()
-    };
+    let server = chain[0];
+    let below_top = &chain[..chain.len() - 1];
     if server.is_version_1() {
         Some("a certificate without a subjectAltName")
     } else if server.fields.is_ca() {
         Some("a server that is an authority itself")
     } else if below_top.iter().any(|link| link.has_critical_policy()) {
         Some("a chain with critical policies")
-    } else if !chain.windows(2).all(is_spelled_alike) {
+    } else if !names_are_spelled_alike(chain) {
         Some("a chain that spells an authority's name in two ways")
     } else {
         None
     }
+}
+
+/// Returns whether each certificate names its issuer with the same bytes as the issuer itself.
+fn names_are_spelled_alike(chain: &[&Certificate<'_>]) -> bool {
+    chain
+        .windows(2)
+        .all(|pair| pair[0].fields.issuer().as_raw() == pair[1].fields.subject().as_raw())
 }
 
 /// Returns the error for a defect of the last certificate of a chain.

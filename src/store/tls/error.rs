@@ -16,6 +16,14 @@ pub(crate) enum TlsFault {
     Temporary(String),
 }
 
+fn permanent(why: &str) -> TlsFault {
+    TlsFault::Permanent(why.to_owned())
+}
+
+fn temporary(why: &str) -> TlsFault {
+    TlsFault::Temporary(why.to_owned())
+}
+
 fn tls_error(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
@@ -23,18 +31,17 @@ fn tls_error(error: &io::Error) -> Option<&Error> {
 /// Returns whether the peer speaks no TLS, or none that suits dblock. At the start of a
 /// connection, a retry does not help.
 pub(crate) fn is_mismatch(error: &io::Error) -> bool {
-    match tls_error(error) {
-        Some(Error::AlertReceived(Alert::HandshakeFailure | Alert::InsufficientSecurity)) => true,
-        other => other == Some(&InvalidMessage::InvalidContentType.into()),
-    }
+    matches!(
+        tls_error(error),
+        Some(
+            Error::AlertReceived(Alert::HandshakeFailure | Alert::InsufficientSecurity)
+                | Error::InvalidMessage(InvalidMessage::InvalidContentType)
+        )
+    )
 }
 
 /// Returns why TLS failed and what to do, if it caused a stream's error.
 pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
-    let permanent = |why: &str| TlsFault::Permanent(why.to_owned());
-    let temporary = |why: &str| TlsFault::Temporary(why.to_owned());
-    let rejects =
-        |why| TlsFault::Permanent(format!("it rejects the client certificate (ssl-cert){why}"));
     Some(match tls_error(error)? {
         Error::InvalidCertificate(why) => {
             permanent(&format!("its certificate {}", certificate_problem(why)))
@@ -42,27 +49,7 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
         Error::AlertReceived(Alert::ProtocolVersion) | Error::PeerIncompatible(_) => {
             permanent("it offers no TLS version that dblock supports (1.2 or newer)")
         }
-        Error::AlertReceived(alert) => match alert {
-            Alert::CertificateRequired => {
-                permanent("it requires a client certificate; set ssl-cert and ssl-key")
-            }
-            Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
-            Alert::CertificateExpired | Alert::CertificateRevoked => {
-                rejects(", which is no longer valid; get a new one")
-            }
-            Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
-                rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
-            }
-            Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary(
-                "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
-                 certificate, let it offer ECDHE with AES-GCM, or replace its key if that is on the \
-                 curve P-521",
-            ),
-            other => temporary(&format!(
-                "it aborted with TLS alert {}; see the server's log",
-                u8::from(*other)
-            )),
-        },
+        Error::AlertReceived(alert) => explain_alert(*alert),
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
             temporary("its answer is not TLS; check the port, and that the server has TLS on it")
         }
@@ -71,6 +58,32 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
         }
         _ => temporary("its TLS messages are invalid; check the server and any proxy in between"),
     })
+}
+
+fn explain_alert(alert: Alert) -> TlsFault {
+    let rejects =
+        |why| TlsFault::Permanent(format!("it rejects the client certificate (ssl-cert){why}"));
+    match alert {
+        Alert::CertificateRequired => {
+            permanent("it requires a client certificate; set ssl-cert and ssl-key")
+        }
+        Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
+        Alert::CertificateExpired | Alert::CertificateRevoked => {
+            rejects(", which is no longer valid; get a new one")
+        }
+        Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
+            rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
+        }
+        Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary(
+            "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
+             certificate, let it offer ECDHE with AES-GCM, or replace its key if that is on the \
+             curve P-521",
+        ),
+        other => temporary(&format!(
+            "it aborted with TLS alert {}; see the server's log",
+            u8::from(other)
+        )),
+    }
 }
 
 /// What dblock itself has found wrong with a certificate. The text follows "its certificate".
@@ -85,9 +98,7 @@ pub(super) fn rejection(text: String) -> Error {
 /// Returns what is wrong with the server's certificate, and what to do.
 fn certificate_problem(why: &CertificateError) -> String {
     use CertificateError as Wrong;
-    // The library does not export the type of some reasons.
-    let is = |name| format!("{why:?}").contains(name);
-    let replace = |what| format!("{what}; give the server a new certificate");
+
     match why {
         Wrong::Other(OtherError(own)) if own.is::<Rejection>() => return own.to_string(),
         // `BadSignature` occurs if two authorities share a name, such as those of two MySQL
@@ -114,14 +125,28 @@ fn certificate_problem(why: &CertificateError) -> String {
         Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
             "is not a server certificate"
         }
-        _ if is("CaUsedAsEndEntity") => return replace("belongs to an authority (CA:TRUE)"),
-        _ if is("EndEntityUsedAsCa") => return replace("has an issuer that is no authority"),
-        _ if is("SignatureAlgorithm") => return replace("has an unsupported kind of signature"),
-        _ if is("CriticalExtension") => return replace("has an unknown critical extension"),
-        _ if is("Constraint") => return replace("is not one that its authority may issue"),
-        _ => return replace("cannot be verified"),
+        _ => return format!("{}; give the server a new certificate", other_problem(why)),
     }
     .to_owned()
+}
+
+/// Recognises a reason by its name in the debug output, because the library does not export the
+/// type of some reasons.
+fn other_problem(why: &CertificateError) -> &'static str {
+    let debug = format!("{why:?}");
+    if debug.contains("CaUsedAsEndEntity") {
+        "belongs to an authority (CA:TRUE)"
+    } else if debug.contains("EndEntityUsedAsCa") {
+        "has an issuer that is no authority"
+    } else if debug.contains("SignatureAlgorithm") {
+        "has an unsupported kind of signature"
+    } else if debug.contains("CriticalExtension") {
+        "has an unknown critical extension"
+    } else if debug.contains("Constraint") {
+        "is not one that its authority may issue"
+    } else {
+        "cannot be verified"
+    }
 }
 
 fn wrong_name(host: &str, presented: &[String]) -> String {

@@ -26,8 +26,11 @@ pub(crate) struct KeyFile {
 impl KeyFile {
     /// Reads the file in a field, if there is one.
     pub(crate) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
-        let read = |path| Self::named(path).map_err(|why| fields.wrong(field, &why));
-        fields.filled(field).map(read).transpose()
+        let Some(path) = fields.filled(field) else {
+            return Ok(None);
+        };
+        let file = Self::named(path).map_err(|why| fields.wrong(field, &why))?;
+        Ok(Some(file))
     }
 
     fn named(path: &str) -> Result<Self, String> {
@@ -66,14 +69,19 @@ impl TlsFiles {
         let authority = KeyFile::new(fields, Field::SslCa)?;
         let chain = KeyFile::new(fields, Field::SslCert)?;
         let key = KeyFile::new(fields, Field::SslKey)?;
-        // As with MySQL's clients, one file may contain both.
-        let chain_file = chain.clone().or(key.clone());
-        let key_file = key.or(chain);
+
+        let identity = match (chain, key) {
+            (Some(chain), Some(key)) => Some((chain, key)),
+            // As with MySQL's clients, one file may contain both.
+            (Some(file), None) | (None, Some(file)) => Some((file.clone(), file)),
+            (None, None) => None,
+        };
         let mut files = Self {
             authorities: Vec::new(),
             lists: None,
-            identity: chain_file.zip(key_file),
+            identity,
         };
+
         if verified {
             files.lists = revocation_lists(fields)?;
             // As in OpenSSL, revocation lists in the `ssl-ca` file count once revocation is
@@ -83,6 +91,7 @@ impl TlsFiles {
             }
             files.authorities = authorities(fields, authority)?;
         }
+
         if files.lists.is_some() && files.authorities.is_empty() {
             let why = "a revocation list needs its authority's certificate in ssl-ca";
             return Err(fields.wrong(Field::SslMode, &why));
@@ -98,8 +107,10 @@ impl TlsFiles {
             fields.get(Field::SslKey),
             fields.filled(Extra::SslCrl),
         ];
-        let mut paths = named.into_iter().flatten();
-        !paths.any(|path| files::is_stream(&expand_home(path.as_ref())))
+        named
+            .into_iter()
+            .flatten()
+            .all(|path| !files::is_stream(&expand_home(path.as_ref())))
     }
 
     pub(super) fn has_identity(&self) -> bool {
@@ -111,16 +122,19 @@ impl TlsFiles {
         &self,
         provider: &CryptoProvider,
     ) -> Result<Option<CertifiedKey>, (Field, &'static str)> {
-        let Some((chain, key)) = &self.identity else {
+        let Some((chain_file, key_file)) = &self.identity else {
             return Ok(None);
         };
-        let chain = certificates(&chain.text).map_err(|why| (Field::SslCert, why))?;
+
+        let chain = certificates(&chain_file.text).map_err(|why| (Field::SslCert, why))?;
         let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID))?;
-        let key = private_key(&key.text).map_err(|why| (Field::SslKey, why))?;
-        let Ok(key) = provider.key_provider.load_private_key(key) else {
+
+        let key_der = private_key(&key_file.text).map_err(|why| (Field::SslKey, why))?;
+        let Ok(key) = provider.key_provider.load_private_key(key_der) else {
             let why = "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519";
             return Err((Field::SslKey, why));
         };
+
         let public = own.fields.public_key().raw;
         if key.public_key().is_some_and(|key| *key != *public) {
             let why = "it is not the key of ssl-cert; name the matching one";
@@ -134,12 +148,15 @@ fn authorities(
     fields: &Fields,
     file: Option<KeyFile>,
 ) -> Result<Vec<CertificateDer<'static>>, UrlError> {
-    let named = file.map(|file| certificates(&file.text)).transpose();
-    let named = named.map_err(|why| fields.wrong(Field::SslCa, &why))?;
-    let mut all = named.unwrap_or_default();
+    let mut all = match file {
+        Some(file) => certificates(&file.text).map_err(|why| fields.wrong(Field::SslCa, &why))?,
+        None => Vec::new(),
+    };
+
     if let Some(directory) = fields.filled(Extra::SslCapath) {
-        let files = hashed_files(directory, "");
-        all.extend(files.flat_map(|file| certificates(&file.text)).flatten());
+        for file in hashed_files(directory, "") {
+            all.extend(certificates(&file.text).unwrap_or_default());
+        }
         if all.is_empty() {
             let why =
                 format!("{directory} has no certificates under the names of 'openssl rehash'");
@@ -158,46 +175,55 @@ fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
         all = Some(lists);
     }
     if let Some(directory) = fields.filled(Extra::SslCrlpath) {
-        let lists = hashed_files(directory, "r").filter_map(|file| lists_in(&file).ok());
-        all.get_or_insert_default().extend(lists.flatten());
+        let lists = all.get_or_insert_default();
+        for file in hashed_files(directory, "r") {
+            lists.extend(lists_in(&file).unwrap_or_default());
+        }
     }
     Ok(all)
 }
 
 fn lists_in(file: &KeyFile) -> Result<Vec<Vec<u8>>, &'static str> {
     let all = objects::<CertificateRevocationListDer<'_>>(&file.text)?;
-    if all
+    let are_intact = all
         .iter()
-        .any(|der| CertificateRevocationList::from_der(der).is_err())
-    {
+        .all(|der| CertificateRevocationList::from_der(der).is_ok());
+    if !are_intact {
         return Err("a revocation list in the file is damaged; copy the whole file again");
     }
     Ok(all.iter().map(|der| der.to_vec()).collect())
 }
 
-/// Reads the files that OpenSSL would find in a directory: eight hex digits, a dot, the letter
-/// of their `kind` and a number. Like OpenSSL, it ignores those that it cannot read.
+/// Reads the files that OpenSSL would find in a directory. Like OpenSSL, it ignores those that it
+/// cannot read.
 fn hashed_files(directory: &str, kind: &str) -> impl Iterator<Item = KeyFile> {
-    let is_hashed = |path: &PathBuf| {
-        let name = path
-            .file_name()
-            .and_then(|name| name.to_str()?.split_once('.'));
-        name.is_some_and(|(hash, end)| {
-            let has_number = end
-                .strip_prefix(kind)
-                .is_some_and(|number| number.parse::<u16>().is_ok());
-            hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok() && has_number
-        })
+    let mut paths = match fs::read_dir(expand_home(Path::new(directory))) {
+        Ok(entries) => entries
+            .flatten()
+            .map(|entry| entry.path())
+            .filter(|path| has_hashed_name(path, kind) && path.is_file())
+            .collect(),
+        Err(_) => Vec::new(),
     };
-    let entries = fs::read_dir(expand_home(Path::new(directory)));
-    let paths = entries
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path());
-    let mut paths = Vec::from_iter(paths.filter(|path| is_hashed(path) && path.is_file()));
     paths.sort();
     paths.into_iter().flat_map(KeyFile::read)
+}
+
+/// Returns whether a file's name is eight hex digits, a dot, the letter of its `kind` and a number:
+/// `5ed36f99.0` for a certificate, `5ed36f99.r0` for a revocation list.
+fn has_hashed_name(path: &Path, kind: &str) -> bool {
+    let Some(name) = path.file_name().and_then(|name| name.to_str()) else {
+        return false;
+    };
+    let Some((hash, extension)) = name.split_once('.') else {
+        return false;
+    };
+
+    let is_hash = hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok();
+    let has_number = extension
+        .strip_prefix(kind)
+        .is_some_and(|number| number.parse::<u16>().is_ok());
+    is_hash && has_number
 }
 
 fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
@@ -208,11 +234,16 @@ fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static st
 
 /// Reads objects in PEM format, or a single one in DER.
 fn objects<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, &'static str> {
-    let all: Result<Vec<_>, _> = T::pem_slice_iter(file).collect();
-    match (all.map_err(|error| reason(&error))?, file) {
-        (all, _) if !all.is_empty() => Ok(all),
+    let from_pem = T::pem_slice_iter(file)
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(|error| reason(&error))?;
+    if !from_pem.is_empty() {
+        return Ok(from_pem);
+    }
+
+    match file {
         // A SEQUENCE of more than 127 bytes, which no text begins with.
-        (_, [0x30, 0x81..=0x83, ..]) => Ok(vec![file.to_vec().into()]),
+        [0x30, 0x81..=0x83, ..] => Ok(vec![file.to_vec().into()]),
         _ => Err(reason(&pem::Error::NoItemsFound)),
     }
 }

@@ -7,17 +7,25 @@ use crate::store::quotation::quote;
 
 /// Compares names as OpenSSL does: string types, ASCII case and surplus spaces do not count.
 pub(super) fn are_equal(one: &X509Name<'_>, other: &X509Name<'_>) -> bool {
-    let is_same_attribute =
-        |(one, other): (&AttributeTypeAndValue<'_>, &AttributeTypeAndValue<'_>)| {
-            let is_same_value = match (folded(one), folded(other)) {
-                (Some(one), Some(other)) => one == other,
-                _ => one.attr_value() == other.attr_value(),
-            };
-            one.attr_type() == other.attr_type() && is_same_value
-        };
-    let shape = |name: &X509Name<'_>| Vec::from_iter(name.iter().map(|part| part.iter().count()));
-    let mut attributes = one.iter_attributes().zip(other.iter_attributes());
-    shape(one) == shape(other) && attributes.all(is_same_attribute)
+    if shape(one) != shape(other) {
+        return false;
+    }
+    one.iter_attributes()
+        .zip(other.iter_attributes())
+        .all(|(one, other)| is_same_attribute(one, other))
+}
+
+/// Returns the number of attributes in each part of a name: `[1, 2]` for `O=a, OU=b + CN=c`.
+fn shape(name: &X509Name<'_>) -> Vec<usize> {
+    name.iter().map(|part| part.iter().count()).collect()
+}
+
+fn is_same_attribute(one: &AttributeTypeAndValue<'_>, other: &AttributeTypeAndValue<'_>) -> bool {
+    let is_same_value = match (folded(one), folded(other)) {
+        (Some(one), Some(other)) => one == other,
+        _ => one.attr_value() == other.attr_value(),
+    };
+    one.attr_type() == other.attr_type() && is_same_value
 }
 
 fn folded(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
@@ -34,17 +42,18 @@ fn text_of(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
         Tag::UniversalString => 4,
         _ => return attribute.as_str().ok().map(str::to_owned),
     };
-    let letter = |bytes: &[u8]| {
-        let number = bytes
+
+    let mut text = String::new();
+    for bytes in attribute.as_slice().chunks(bytes_per_letter) {
+        if bytes.len() != bytes_per_letter {
+            return None;
+        }
+        let code_point = bytes
             .iter()
             .fold(0, |sum, &byte| sum << 8 | u32::from(byte));
-        char::from_u32(number).filter(|_| bytes.len() == bytes_per_letter)
-    };
-    attribute
-        .as_slice()
-        .chunks(bytes_per_letter)
-        .map(letter)
-        .collect()
+        text.push(char::from_u32(code_point)?);
+    }
+    Some(text)
 }
 
 /// Returns a subject or issuer for a message.

@@ -20,11 +20,13 @@ pub(super) fn defect(
     issuer: Option<&Certificate<'_>>,
     now: UnixTime,
 ) -> Option<String> {
-    let parsed = lists
+    let mut lists: Vec<_> = lists
         .iter()
-        .map(|der| CertificateRevocationList::from_der(der));
-    let mut lists = Vec::from_iter(parsed.flatten().map(|(_, list)| list));
-    lists.retain(|list| certificate.is_issued_by(list.issuer()));
+        .filter_map(|der| CertificateRevocationList::from_der(der).ok())
+        .map(|(_, list)| list)
+        .filter(|list| certificate.is_issued_by(list.issuer()))
+        .collect();
+
     // Why the lists that are there do not count.
     let mut because = String::new();
     if let Some(issuer) = issuer {
@@ -38,38 +40,45 @@ pub(super) fn defect(
             verified.is_ok()
         });
     }
-    let in_scope = Vec::from_iter(
-        lists
-            .iter()
-            .filter(|list| covers(list, certificate, |_| true)),
-    );
-    let mut entries = in_scope
+
+    let in_scope: Vec<_> = lists
         .iter()
-        .flat_map(|it| it.iter_revoked_certificates());
-    if entries.any(|entry| {
-        let is_taken_back = matches!(entry.reason_code(), Some((_, ReasonCode::RemoveFromCRL)));
-        *entry.serial() == certificate.fields.serial && !is_taken_back
-    }) {
+        .filter(|list| covers(list, certificate, |_| true))
+        .collect();
+    if in_scope.iter().any(|list| revokes(list, certificate)) {
         return Some("has been revoked (ssl-crl)".to_owned());
     }
 
     let usage = issuer?.fields.key_usage().ok().flatten();
     let may_sign_lists = usage.is_none_or(|usage| usage.value.crl_sign());
     // A partial list can show that a certificate is revoked, but cannot rule it out.
-    let is_whole =
-        |point: &CRLDistributionPoint<'_>| point.reasons.is_none() && point.crl_issuer.is_none();
-    let mut complete = in_scope;
-    complete.retain(|list| is_complete(list) && covers(list, certificate, is_whole));
+    let complete: Vec<_> = in_scope
+        .into_iter()
+        .filter(|list| is_complete(list) && covers(list, certificate, is_unrestricted))
+        .collect();
     if may_sign_lists && complete.iter().any(|list| is_current(list, now)) {
         return None;
     }
+
     if complete.len() < lists.len() {
-        " that covers it: one is for other certificates, or incomplete".clone_into(&mut because);
+        because = " that covers it: one is for other certificates, or incomplete".to_owned();
     }
     let issuer = describe(certificate.fields.issuer());
     Some(format!(
         "may have been revoked: ssl-crl has no current list from {issuer}{because}"
     ))
+}
+
+fn revokes(list: &CertificateRevocationList<'_>, certificate: &Certificate<'_>) -> bool {
+    list.iter_revoked_certificates().any(|entry| {
+        let is_taken_back = matches!(entry.reason_code(), Some((_, ReasonCode::RemoveFromCRL)));
+        *entry.serial() == certificate.fields.serial && !is_taken_back
+    })
+}
+
+/// Returns whether a distribution point is for all revocation reasons, and names no other issuer.
+fn is_unrestricted(point: &CRLDistributionPoint<'_>) -> bool {
+    point.reasons.is_none() && point.crl_issuer.is_none()
 }
 
 fn is_current(list: &CertificateRevocationList<'_>, now: UnixTime) -> bool {
@@ -79,11 +88,12 @@ fn is_current(list: &CertificateRevocationList<'_>, now: UnixTime) -> bool {
 }
 
 fn scope<'a>(list: &'a CertificateRevocationList<'_>) -> Option<&'a IssuingDistributionPoint<'a>> {
-    let mut extensions = list.extensions().iter();
-    extensions.find_map(|extension| match extension.parsed_extension() {
-        ParsedExtension::IssuingDistributionPoint(scope) => Some(scope),
-        _ => None,
-    })
+    list.extensions()
+        .iter()
+        .find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::IssuingDistributionPoint(scope) => Some(scope),
+            _ => None,
+        })
 }
 
 /// Returns whether a certificate is within a list's scope. `counts` selects which of the
@@ -96,15 +106,20 @@ fn covers(
     let Some(scope) = scope(list) else {
         return true;
     };
+
     let is_for_other_kind = if certificate.fields.is_ca() {
         scope.only_contains_user_certs
     } else {
         scope.only_contains_ca_certs
     };
-    let point = scope.distribution_point.as_ref();
-    !is_for_other_kind
-        && !scope.only_contains_attribute_certs
-        && point.is_none_or(|point| refers_to(certificate, point, counts))
+    if is_for_other_kind || scope.only_contains_attribute_certs {
+        return false;
+    }
+
+    match &scope.distribution_point {
+        Some(point) => refers_to(certificate, point, counts),
+        None => true,
+    }
 }
 
 /// Returns whether a certificate names this distribution point.
@@ -114,13 +129,16 @@ fn refers_to(
     counts: fn(&CRLDistributionPoint<'_>) -> bool,
 ) -> bool {
     use DistributionPointName::FullName;
-    let extensions = certificate.fields.iter_extensions();
-    let own_points = extensions.filter_map(|extension| match extension.parsed_extension() {
-        ParsedExtension::CRLDistributionPoints(points) => Some(points.iter()),
-        _ => None,
-    });
+
+    let own_points = certificate
+        .fields
+        .iter_extensions()
+        .filter_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::CRLDistributionPoints(points) => Some(points.iter()),
+            _ => None,
+        })
+        .flatten();
     own_points
-        .flatten()
         .filter(|own| counts(own))
         .filter_map(|own| own.distribution_point.as_ref())
         .any(|own| match (own, point) {
@@ -142,9 +160,12 @@ fn is_complete(list: &CertificateRevocationList<'_>) -> bool {
             || parsed.error().is_some()
             || (extension.critical && !may_be_critical.contains(&extension.oid))
     });
-    let mut entries = list.iter_revoked_certificates();
-    let has_odd_entry = entries.any(|entry| entry.iter_extensions().any(|it| it.critical));
+    let has_critical_entry = list
+        .iter_revoked_certificates()
+        .flat_map(|entry| entry.iter_extensions())
+        .any(|extension| extension.critical);
     let is_partial =
-        scope(list).is_some_and(|it| it.only_some_reasons.is_some() || it.indirect_crl);
-    !has_unknown_rule && !has_odd_entry && !is_partial
+        scope(list).is_some_and(|scope| scope.only_some_reasons.is_some() || scope.indirect_crl);
+
+    !has_unknown_rule && !has_critical_entry && !is_partial
 }

@@ -42,6 +42,7 @@ impl Tls {
         let has_file = fields.filled(Field::SslCa).is_some();
         let has_authority = has_file || fields.filled(Extra::SslCapath).is_some();
         let fingerprints = fingerprints(fields)?;
+
         let mode = match fields.get(Field::SslMode) {
             Some(name) => TlsMode::named(name).map_err(|why| fields.wrong(Field::SslMode, &why))?,
             None if has_file => TlsMode::VerifyIdentity,
@@ -58,6 +59,7 @@ impl Tls {
             TlsMode::VerifyPassword => (TlsMode::VerifyIdentity, !has_authority),
             mode => (mode, false),
         };
+
         let files = Arc::new(TlsFiles::read(fields, mode.verifies())?);
         let tls = Self {
             mode,
@@ -70,6 +72,7 @@ impl Tls {
                 config: None,
             })),
         };
+
         // Report invalid settings before the first connection.
         tls.build(mode, files)?;
         Ok(tls)
@@ -109,6 +112,7 @@ impl Tls {
             config = self.build(TlsMode::VerifyPassword, Arc::clone(&self.current().files));
         }
         let config = config.map_err(io::Error::other)?;
+
         // An invalid name must match no certificate.
         let nobody = ServerName::IpAddress(Ipv4Addr::UNSPECIFIED.into());
         let name = ServerName::try_from(host.to_owned()).unwrap_or(nobody);
@@ -126,12 +130,14 @@ impl Tls {
             TlsMode::Preferred | TlsMode::Required if self.follows_libpq => TlsMode::VerifyKey,
             mode => mode,
         };
+
         let mut current = self.current();
         if current.config.is_some()
             && let Some(reloaded) = self.reload(mode, &current.files)
         {
             *current = reloaded;
         }
+
         let config = match current.config.take() {
             Some(config) => config,
             None => self.build(mode, Arc::clone(&current.files))?,
@@ -149,6 +155,7 @@ impl Tls {
         if files == *old {
             return None;
         }
+
         let files = Arc::new(files);
         let config = self.build(mode, Arc::clone(&files)).ok()?;
         Some(Loaded {
@@ -161,11 +168,14 @@ impl Tls {
         let mut provider = ring::default_provider();
         // P-256 comes first: MySQL asks for it, and MariaDB takes three times as long for P-384.
         provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
+
         let identity = match mode {
-            TlsMode::Disabled => Ok(None),
-            _ => files.identity(&provider),
+            TlsMode::Disabled => None,
+            _ => files
+                .identity(&provider)
+                .map_err(|(field, why)| self.fields.wrong(field, &why))?,
         };
-        let identity = identity.map_err(|(field, why)| self.fields.wrong(field, &why))?;
+
         let verifier = Verifier {
             mode,
             files,
@@ -178,6 +188,7 @@ impl Tls {
             .map_err(|_| UrlError::new("this build supports no TLS version"))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
+
         Ok(Arc::new(match identity {
             Some(key) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
             None => config.with_no_client_auth(),
@@ -212,8 +223,11 @@ fn fingerprints(fields: &Fields) -> Result<Vec<String>, UrlError> {
         }
         text = format!("{text}\n{list}");
     }
-    let bare_digits = |hash: &str| hash.replace(':', "").to_ascii_lowercase();
-    Ok(text.split_whitespace().map(bare_digits).collect())
+
+    Ok(text
+        .split_whitespace()
+        .map(|hash| hash.replace(':', "").to_ascii_lowercase())
+        .collect())
 }
 
 #[cfg(test)]

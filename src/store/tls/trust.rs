@@ -50,20 +50,27 @@ impl fmt::Debug for Verifier {
 
 impl Verifier {
     fn check_fingerprint(&self, server: &Certificate<'_>) -> Result<(), Error> {
+        if self.fingerprints.is_empty() {
+            return Ok(());
+        }
+
         let functions = [
             &digest::SHA1_FOR_LEGACY_USE_ONLY,
             &digest::SHA256,
             &digest::SHA384,
             &digest::SHA512,
         ];
-        let is_listed = |function| {
-            let hash = digest(function, server.der);
-            let digits = hash.as_ref().iter().map(|byte| format!("{byte:02x}"));
-            self.fingerprints.contains(&digits.collect())
-        };
-        if self.fingerprints.is_empty() || functions.into_iter().any(is_listed) {
-            return Ok(());
+        for function in functions {
+            let fingerprint: String = digest(function, server.der)
+                .as_ref()
+                .iter()
+                .map(|byte| format!("{byte:02x}"))
+                .collect();
+            if self.fingerprints.contains(&fingerprint) {
+                return Ok(());
+            }
         }
+
         let name = server.name();
         Err(rejection(format!(
             "{name} has another fingerprint than ssl-fp"
@@ -77,36 +84,49 @@ impl Verifier {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<NameRule, Error> {
-        let algorithms = self.algorithms.all;
         if self.files.authorities.is_empty() {
-            if server.is_self_issued() || server.is_version_1() {
-                return Err(CertificateError::UnknownIssuer.into());
-            }
-            let roots = RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
-            let der = CertificateDer::from(server.der);
-            let parsed = ParsedCertificate::try_from(&der)?;
-            verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, now, algorithms)?;
-            return match server.defect(Role::Server) {
-                Some(defect) => Err(rejection(format!("{} {defect}", server.name()))),
-                None => Ok(NameRule::Strict),
-            };
+            self.check_public_chain(server, others, now)?;
+            return Ok(NameRule::Strict);
         }
+
         let search = ChainSearch {
             trusted: &parse_all(&self.files.authorities),
             sent: &parse_all(others),
             lists: self.files.lists.as_deref(),
             now,
-            algorithms,
+            algorithms: self.algorithms.all,
             signatures: Cell::new(0),
         };
         let chain = search.verify(server)?;
-        if chain[1..]
-            .iter()
-            .any(|issuer| issuer.has_name_constraints())
-        {
+
+        let issuers = &chain[1..];
+        if issuers.iter().any(|issuer| issuer.has_name_constraints()) {
             Ok(NameRule::Strict)
         } else {
             Ok(NameRule::Lenient)
+        }
+    }
+
+    /// Verifies the issuers against the authorities that browsers trust.
+    fn check_public_chain(
+        &self,
+        server: &Certificate<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        if server.is_self_issued() || server.is_version_1() {
+            return Err(CertificateError::UnknownIssuer.into());
+        }
+
+        let roots = RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+        let algorithms = self.algorithms.all;
+        let der = CertificateDer::from(server.der);
+        let parsed = ParsedCertificate::try_from(&der)?;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, now, algorithms)?;
+
+        match server.defect(Role::Server) {
+            Some(defect) => Err(rejection(format!("{} {defect}", server.name()))),
+            None => Ok(()),
         }
     }
 
@@ -126,6 +146,7 @@ impl Verifier {
         } else {
             None
         };
+
         let mut candidates = Vec::from_iter(own_kind);
         if is_lenient {
             candidates.extend(&names);
@@ -134,19 +155,22 @@ impl Verifier {
         if candidates.iter().any(|name| is_for(name, host)) {
             return Ok(());
         }
-        let own_names = names.iter().map(String::as_str);
-        let similar = own_names
-            .chain(server.common_names().filter(|_| own_kind.is_empty()))
-            .find(|name| resembles(name, host));
-        if let Some(name) = similar {
+
+        let mut unmatched: Vec<&str> = names.iter().map(String::as_str).collect();
+        if own_kind.is_empty() {
+            unmatched.extend(server.common_names());
+        }
+        if let Some(name) = unmatched.into_iter().find(|name| resembles(name, host)) {
             // psql may accept this name, so do not advise turning off the host name check.
-            let (kind, host) = (if is_address { "IP" } else { "DNS" }, host.to_str());
+            let kind = if is_address { "IP" } else { "DNS" };
+            let host = host.to_str();
             return Err(rejection(format!(
                 "has the name '{}' only in a form that dblock does not accept here; add \
                  {kind}:{host} to its subjectAltName",
                 quote(name)
             )));
         }
+
         let presented = [names, addresses, Vec::from_iter(common)].concat();
         Err(Error::from(CertificateError::NotValidForNameContext {
             expected: host.to_owned(),
@@ -168,12 +192,20 @@ impl Verifier {
         if !needs_proof {
             return Some(Ok(HandshakeSignatureValid::assertion()));
         }
-        let server =
-            Certificate::new(der).filter(|it| it.is_version_1() || it.has_critical_policy())?;
-        let key = SubjectPublicKeyInfoDer::from(server.fields.public_key().raw);
-        let key = RawPublicKeyEntity::try_from(&key).ok()?;
-        let mut schemes = self.algorithms.mapping.iter();
-        let (_, algorithms) = schemes.find(|(scheme, _)| *scheme == signed.scheme)?;
+
+        let server = Certificate::new(der)?;
+        if !server.is_version_1() && !server.has_critical_policy() {
+            return None;
+        }
+
+        let key_der = SubjectPublicKeyInfoDer::from(server.fields.public_key().raw);
+        let key = RawPublicKeyEntity::try_from(&key_der).ok()?;
+        let (_, algorithms) = self
+            .algorithms
+            .mapping
+            .iter()
+            .find(|(scheme, _)| *scheme == signed.scheme)?;
+
         let is_valid = algorithms.iter().any(|&algorithm| {
             key.verify_signature(algorithm, message, signed.signature())
                 .is_ok()
@@ -203,17 +235,20 @@ impl ServerCertVerifier for Verifier {
         if !self.mode.verifies() && self.fingerprints.is_empty() {
             return verified;
         }
+
         let server = Certificate::new(certificate).ok_or(CertificateError::BadEncoding)?;
         self.check_fingerprint(&server)?;
         if !self.mode.verifies() {
             return verified;
         }
+
         if let Some(defect) = server.date_defect(now) {
             return Err(rejection(defect.to_owned()));
         }
         if self.mode == TlsMode::VerifyPassword && server.is_self_issued() {
             return verified;
         }
+
         let rule = self.check_chain(&server, others, now)?;
         if self.mode != TlsMode::VerifyCa {
             self.check_name(&server, host, rule)?;
