@@ -20,20 +20,20 @@ pub(crate) struct ErrorMessage<'a> {
 
 impl<'a> ErrorMessage<'a> {
     pub(crate) fn new(problem: &'a str, advice: &'a str) -> Self {
-        let hint = None;
         Self {
             problem,
             advice,
-            hint,
+            hint: None,
         }
     }
 
     /// Splits a message at its first semicolon, where the errors of stores and settings begin their advice.
     pub(crate) fn from_line(line: &'a str) -> Self {
-        let mut words = words(line).into_iter();
-        let end = words.find(|(_, word)| word.ends_with(';'));
-        let (problem, advice) =
-            line.split_at(end.map_or(line.len(), |(at, word)| at + word.len() - 1));
+        let semicolon = words(line)
+            .into_iter()
+            .find(|(_, word)| word.ends_with(';'))
+            .map(|(start, word)| start + word.len() - 1);
+        let (problem, advice) = line.split_at(semicolon.unwrap_or(line.len()));
         Self::new(problem, advice)
     }
 
@@ -46,11 +46,9 @@ impl<'a> ErrorMessage<'a> {
     /// Returns the lines for a terminal. Only a command or a single word can be wider than `columns`.
     pub(super) fn lines(&self, columns: usize) -> String {
         let mut text = paragraph("dblock:", &plain(self.problem), columns);
+
         let advice = plain(self.hint.as_deref().unwrap_or(self.advice));
-        let advice = advice.trim_start_matches([';', ':', '.', ' ']);
-        let colons = COMMANDS.map(|command| advice.find(&format!(": {command}")));
-        let colon = colons.into_iter().flatten().min();
-        let (advice, command) = advice.split_at(colon.map_or(advice.len(), |at| at + 1));
+        let (advice, command) = split_off_command(advice.trim_start_matches([';', ':', '.', ' ']));
         if !advice.is_empty() {
             text += &paragraph("hint:", advice, columns);
         }
@@ -64,6 +62,18 @@ impl<'a> ErrorMessage<'a> {
 impl fmt::Display for ErrorMessage<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", self.problem, self.advice)
+    }
+}
+
+/// Splits `do this: dblock init` after its colon. The second part is empty if there is no command.
+fn split_off_command(advice: &str) -> (&str, &str) {
+    let first_colon = COMMANDS
+        .iter()
+        .filter_map(|command| advice.find(&format!(": {command}")))
+        .min();
+    match first_colon {
+        Some(colon) => advice.split_at(colon + 1),
+        None => (advice, ""),
     }
 }
 
@@ -83,18 +93,23 @@ fn paragraph(label: &str, text: &str, columns: usize) -> String {
 /// Returns the words with their offsets. What a person would copy counts as one word: a text in quotes,
 /// or a setting such as `url = "…"`.
 fn words(text: &str) -> Vec<(usize, &str)> {
+    const QUOTES: [char; 2] = ['\'', '"'];
+
     let mut words = Vec::new();
-    let (mut start, mut open_quotes) = (0, 0_usize);
+    let mut start = 0;
     let mut end = 0;
+    // A count, because a command in quotes may have a key in quotes.
+    let mut open_quotes: usize = 0;
     for part in text.split(' ') {
         end += part.len();
+
         let bare = part
             .trim_start_matches('(')
             .trim_end_matches([',', ';', ':', '.', ')']);
-        let quotes = ['\'', '"'];
-        // A command in quotes may have a key in quotes.
-        open_quotes += bare.len() - bare.trim_start_matches(quotes).len();
-        open_quotes = open_quotes.saturating_sub(bare.len() - bare.trim_end_matches(quotes).len());
+        let opened = bare.len() - bare.trim_start_matches(QUOTES).len();
+        let closed = bare.len() - bare.trim_end_matches(QUOTES).len();
+        open_quotes = (open_quotes + opened).saturating_sub(closed);
+
         let goes_on = open_quotes > 0 || part == "=" || text[end..].starts_with(" = ");
         if !goes_on || end == text.len() {
             words.push((start, &text[start..end]));

@@ -14,8 +14,8 @@ impl Console {
         if pids.is_empty() {
             return;
         }
-        let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
-        let pids = pids.join(", ");
+
+        let pids = Vec::from_iter(pids.iter().map(ToString::to_string)).join(", ");
         match why {
             Survivors::Leftovers => self.warn(&format_args!(
                 "the job has ended, but some of its processes are still running and hold \
@@ -37,6 +37,7 @@ impl Console {
                 true
             }
         };
+
         let line = sentence(key, note);
         if is_warning {
             self.warn(&line);

@@ -39,14 +39,10 @@ pub(crate) fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
 /// Escapes the characters in a JSON text that [`plain`](super::text::plain) would not print. The value
 /// stays the same.
 fn visible(json: String) -> String {
-    let is_shown = |letter: char| match letter {
-        '\n' => true,
-        '\u{2028}' | '\u{2029}' => false,
-        _ => !letter.is_control() && !is_hidden(letter),
-    };
     if json.chars().all(is_shown) {
         return json;
     }
+
     let mut text = String::with_capacity(json.len());
     for letter in json.chars() {
         if is_shown(letter) {
@@ -58,6 +54,14 @@ fn visible(json: String) -> String {
         }
     }
     text
+}
+
+fn is_shown(letter: char) -> bool {
+    match letter {
+        '\n' => true,
+        '\u{2028}' | '\u{2029}' => false,
+        _ => !letter.is_control() && !is_hidden(letter),
+    }
 }
 
 #[cfg(test)]

@@ -33,10 +33,10 @@ impl Screen {
 
 /// Returns the width and height of a terminal, or 80 by 24 if it does not report them.
 pub(crate) fn size(terminal: &impl AsFd) -> (usize, usize) {
-    let size = terminal_size::terminal_size_of(terminal);
-    size.map_or((80, 24), |(width, height)| {
-        (width.0.into(), height.0.into())
-    })
+    match terminal_size::terminal_size_of(terminal) {
+        Some((width, height)) => (width.0.into(), height.0.into()),
+        None => (80, 24),
+    }
 }
 
 /// Returns how wide a line may be. A pipe has no limit.
@@ -73,6 +73,7 @@ impl Tone {
         if text.is_empty() || !screen.is_some_and(|screen| screen.color) {
             return text.to_owned();
         }
+
         let style = match self {
             Self::Good => AnsiColor::Green.on_default(),
             Self::Busy => AnsiColor::Cyan.on_default(),
@@ -96,6 +97,7 @@ pub(crate) fn shortened(text: &str, columns: usize) -> String {
     if width(text) <= columns {
         return text.to_owned();
     }
+
     let mut used = 0;
     let kept = text.chars().take_while(|letter| {
         used += letter.width().unwrap_or(0);
@@ -111,6 +113,7 @@ pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
     if width(&bare) <= columns {
         return vec![line.to_owned()];
     }
+
     let margin = " ".repeat(indent.min(columns / 2));
     let mut lines = Vec::new();
     let mut line = String::new();
@@ -132,8 +135,8 @@ pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
 /// Quotes a line of a job's output behind a margin and a bar, wrapped to the screen.
 pub(crate) fn quoted(line: &str, margin: usize, screen: Option<Screen>) -> String {
     let room = max_width(screen).saturating_sub(margin + 2).max(10);
-    let parts = wrapped(&plain(line), room, 2).into_iter();
-    parts
+    wrapped(&plain(line), room, 2)
+        .into_iter()
         .map(|part| format!("{:margin$}| {part}\n", ""))
         .collect()
 }
@@ -141,9 +144,11 @@ pub(crate) fn quoted(line: &str, margin: usize, screen: Option<Screen>) -> Strin
 /// Removes the sequences of [`Tone::paint`].
 pub(crate) fn without_colors(text: &str) -> String {
     let mut parts = text.split("\u{1b}[");
-    let first = parts.next().unwrap_or_default().to_owned();
-    let rest = parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest));
-    first + &rest.collect::<String>()
+    let mut bare = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        bare += part.split_once('m').map_or(part, |(_style, rest)| rest);
+    }
+    bare
 }
 
 #[cfg(test)]

@@ -19,17 +19,13 @@ use crate::system::processes::Ended;
 
 /// Explains an outcome that the exit status alone does not.
 pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
-    let stopped = |ended: &Option<Ended>| match ended {
-        Some(ended) => format!("was stopped: {ended}"),
-        None => "could not be killed completely".to_owned(),
-    };
     Some(match outcome {
         Outcome::Ended(_) | Outcome::Interrupted(_) => return None,
         Outcome::Lost(Loss::Revoked(revocation), ended) => {
-            format!("\"{key}\" was {revocation}; the job {}", stopped(ended))
+            format!("\"{key}\" was {revocation}; the job {}", how_stopped(ended))
         }
         Outcome::Lost(loss, ended) => {
-            format!("\"{key}\" was lost: {loss}; the job {}", stopped(ended))
+            format!("\"{key}\" was lost: {loss}; the job {}", how_stopped(ended))
         }
         Outcome::Timeout(ended) => format!(
             "the job under \"{key}\" took longer than {} and was stopped: {ended}",
@@ -43,6 +39,13 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
             format!("the lease on \"{key}\" could not be confirmed, no job was started: {why}")
         }
     })
+}
+
+fn how_stopped(ended: &Option<Ended>) -> String {
+    match ended {
+        Some(ended) => format!("was stopped: {ended}"),
+        None => "could not be killed completely".to_owned(),
+    }
 }
 
 /// Explains why this host does not run a scheduled job.
@@ -107,16 +110,17 @@ pub(crate) fn not_run_yet(key: &Key, start: &ScheduledStart, error: &StoreError)
 
 /// Describes a due time whose job was started again.
 pub(crate) fn restart(restart: &Restart, now: HostTime) -> String {
-    let on = |host: &Option<String>| {
-        host.as_ref()
-            .map_or(String::new(), |host| format!(" on {host}"))
-    };
-    format!(
-        "the run due at {} was interrupted{}, and started again{}",
-        moment_in_zone(restart.due, now),
-        on(&restart.from),
-        on(&restart.to)
-    )
+    let due = moment_in_zone(restart.due, now);
+    let from = on_host(restart.from.as_deref());
+    let to = on_host(restart.to.as_deref());
+    format!("the run due at {due} was interrupted{from}, and started again{to}")
+}
+
+fn on_host(host: Option<&str>) -> String {
+    match host {
+        Some(host) => format!(" on {host}"),
+        None => String::new(),
+    }
 }
 
 /// Explains why `--once` or `--order` does not run a job.
@@ -125,6 +129,7 @@ pub(crate) fn marked(mark: &Mark) -> String {
     let who = mark.setter.as_process();
     let ago = rough(mark.age);
     let note = note(&mark.setter);
+
     match mark.kind {
         MarkKind::Done => format!("\"{key}\" was done {ago} ago by {who}{note}"),
         MarkKind::Started(number) => format!(
@@ -139,21 +144,16 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     let Some(row) = foremost(holders) else {
         return format!("\"{key}\" was held until a moment ago");
     };
+
     let who = Who(row);
     let note = note(&row.claimant);
     let slots = row.slots;
-    let [held, left, silent] = [row.held, row.remaining, row.silent()].map(rough);
+    let held = rough(row.held);
+    let left = rough(row.remaining);
     let by = format!("for {held} by {who}");
-    let health = match (row.state, row.kind) {
-        (State::Expired, _) => "but the lease has expired".to_owned(),
-        (_, Kind::Run) => format!(
-            "alive {silent} ago, running {}",
-            shown_command(&row.claimant.command)
-        ),
-        // Nothing renews a lease that is held by hand, so only its end matters.
-        (_, Kind::Acquire | Kind::Block) => format!("{left} left"),
-    };
+    let health = lease_health(row);
     let closed = format!("is closed for another {left}");
+
     let state = match row.state {
         _ if row.is_settling() => format!("cannot be granted for another {left}"),
         State::Held if row.is_intent() => {
@@ -178,7 +178,21 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
         State::Blocked if row.has_no_end() => format!("has been blocked {by}"),
         State::Blocked => format!("has been blocked {by}, for another {left}"),
     };
+
     format!("\"{key}\" {state}{note}")
+}
+
+fn lease_health(row: &Holder) -> String {
+    match (row.state, row.kind) {
+        (State::Expired, _) => "but the lease has expired".to_owned(),
+        (_, Kind::Run) => {
+            let silent = rough(row.silent());
+            let command = shown_command(&row.claimant.command);
+            format!("alive {silent} ago, running {command}")
+        }
+        // Nothing renews a lease that is held by hand, so only its end matters.
+        (_, Kind::Acquire | Kind::Block) => format!("{} left", rough(row.remaining)),
+    }
 }
 
 /// The short form of [`held_by`], for a sentence that already names the key.
@@ -199,10 +213,12 @@ pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String 
     let Some(row) = foremost(holders) else {
         return held_by(key, holders);
     };
+
     let who = Who(row);
     let now = clock::host_time();
     let since = moment_in_zone(now - ago - row.held, now);
     let end = moment_in_zone(now - ago + row.remaining, now);
+
     let state = match row.state {
         _ if row.is_settling() => format!("not to be granted before {end}"),
         State::Held if row.is_intent() => format!("about to go to {who}"),
@@ -215,7 +231,9 @@ pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String 
         State::Blocked if row.has_no_end() => format!("blocked by {who} since {since}"),
         State::Blocked => format!("blocked by {who} until {end}"),
     };
-    let (ago, note) = (rough(ago), note(&row.claimant));
+
+    let ago = rough(ago);
+    let note = note(&row.claimant);
     format!("\"{key}\", as last seen {ago} ago, was {state}{note}")
 }
 
@@ -224,10 +242,8 @@ pub(crate) fn waiting(obstacle: &str, place: Option<Place>) -> String {
     match place {
         Some(Place { ahead, waiting }) => {
             let position = ahead + 1;
-            format!(
-                "{obstacle}; waiting at position {position} of {}",
-                waiting.max(position)
-            )
+            let length = waiting.max(position);
+            format!("{obstacle}; waiting at position {position} of {length}")
         }
         None => format!("{obstacle}; waiting"),
     }
@@ -235,10 +251,13 @@ pub(crate) fn waiting(obstacle: &str, place: Option<Place>) -> String {
 
 /// Names the next holder of a key, given the first waiter.
 pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
-    let is_block = |row: &Holder| row.state == State::Blocked && row.grant.key == *key;
-    if rows.iter().any(is_block) {
+    let is_blocked = rows
+        .iter()
+        .any(|row| row.state == State::Blocked && row.grant.key == *key);
+    if is_blocked {
         return "the key stays blocked".to_owned();
     }
+
     match next {
         Some(waiter) => format!("{} starts next", waiter.host),
         None => "nobody is waiting".to_owned(),
@@ -250,6 +269,7 @@ pub(crate) fn identify(row: &Holder) -> String {
     let grant = &row.grant;
     let held = rough(row.held);
     let note = note(&row.claimant);
+
     let mut text = format!("\"{}\" of {}, granted {held} ago", grant.key, Who(row));
     if !row.claimant.command.is_empty() {
         text += &format!(", running {}", shown_command(&row.claimant.command));
@@ -264,7 +284,10 @@ pub(crate) fn at_host(who: &Claimant) -> String {
 
 /// Returns ` (the holder's note)`, or nothing.
 pub(crate) fn note(who: &Claimant) -> String {
-    who.note.iter().map(|note| format!(" ({note})")).collect()
+    match &who.note {
+        Some(note) => format!(" ({note})"),
+        None => String::new(),
+    }
 }
 
 /// Returns the time of day at which a row's state ends.
@@ -274,7 +297,8 @@ pub(crate) fn end_of(row: &Holder, now: HostTime) -> String {
 
 /// Returns `at TIME`, or `at 3 due times from TIME to TIME`.
 pub(crate) fn missed_times(missed: Missed, now: HostTime) -> String {
-    let [first, last] = [missed.first, missed.last].map(|at| moment_in_zone(at, now));
+    let first = moment_in_zone(missed.first, now);
+    let last = moment_in_zone(missed.last, now);
     match missed.count {
         1 => format!("at {first}"),
         count if count == MISSED_MAX as u64 => {

@@ -33,14 +33,15 @@ fn spelled_out(args: &StoreArgs) -> String {
         ("ssl-cert", &args.ssl_cert),
         ("ssl-key", &args.ssl_key),
         ("server-public-key-path", &args.server_public_key_path),
-    ];
+    ]
+    .map(|(name, path)| (name, path.as_deref().map(absolute)));
     let mode = args.ssl_mode.and_then(|mode| mode.to_possible_value());
     let values = [
         ("url", args.url.as_deref().map(url)),
         ("defaults-group-suffix", args.defaults_group_suffix.clone()),
         ("ssl-mode", mode.map(|mode| mode.get_name().to_owned())),
     ];
-    let files = files.map(|(name, path)| (name, path.as_deref().map(absolute)));
+
     let mut options = String::new();
     if args.local {
         options += " --local";

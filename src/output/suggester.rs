@@ -42,20 +42,22 @@ impl Suggester {
         if plain(job) != job {
             return None;
         }
+
         let job = Vec::from_iter(shell::words(job).iter().map(|word| shell_word(word))).join(" ");
         let directory = shell_word(line.directory);
-        let zone = details
-            .zone
-            .iter()
-            .map(|zone| format!("TZ={} ", shell_word(zone)));
-        let zone = String::from_iter(zone);
+        let zone = match &details.zone {
+            Some(zone) => format!("TZ={} ", shell_word(zone)),
+            None => String::new(),
+        };
         let separator = if is_like_an_option(key) { '=' } else { ' ' };
         let key = shell_word(key.as_str());
-        let words = line
-            .options()
-            .into_iter()
-            .map(|word| format!(" {}", shell_word(&word)));
-        let options = String::from_iter(words) + self.store_options;
+
+        let mut options = String::new();
+        for word in line.options() {
+            options += &format!(" {}", shell_word(&word));
+        }
+        options += self.store_options;
+
         Some(format!(
             "cd {directory} && {zone}dblock run --key{separator}{key}{options} -- {job}"
         ))
@@ -81,6 +83,7 @@ impl RunLine<'_> {
         let Some((every, grace)) = &self.schedule else {
             return self.details.options_without_at_most_once();
         };
+
         let every = match every {
             Every::Calendar(calendar) => calendar.to_string(),
             Every::Interval(length) => duration_word(*length),
@@ -92,7 +95,8 @@ impl RunLine<'_> {
         if self.may_start_twice || !self.details.has_at_most_once() {
             options.extend(["--trigger", "manual"].map(str::to_owned));
         }
-        [options, self.details.options.clone()].concat()
+        options.extend_from_slice(&self.details.options);
+        options
     }
 }
 
@@ -110,10 +114,10 @@ pub(crate) fn duration_word(length: Duration) -> String {
         (60_000, "m"),
         (1000, "s"),
     ];
-    let unit = units
+    let (size, name) = units
         .into_iter()
-        .find(|(size, _)| millis.is_multiple_of(*size));
-    let (size, name) = unit.unwrap_or((1, "ms"));
+        .find(|(size, _)| millis.is_multiple_of(*size))
+        .unwrap_or((1, "ms"));
     format!("{}{name}", millis / size)
 }
 

@@ -1,6 +1,8 @@
 //! Tables that fit on the terminal: one line per row. Cells are cut before columns
 //! are left out.
 
+use std::ops::Range;
+
 use comfy_table::presets::NOTHING;
 use comfy_table::{ColumnConstraint, ContentArrangement, Row};
 
@@ -62,33 +64,75 @@ pub(crate) fn table<C: IntoIterator<Item = String>>(
         tails.push((tail, tone));
         grid.push(cells);
     }
+
     let (shown, lines) = aligned(columns, &grid, screen);
     let header = lines.first().map_or("", |line| line.trim_end());
-    // Returns where a column starts or, if it is hidden, where the next visible column starts.
-    let start = |column: usize| {
-        let mut place = 0;
-        shown.iter().find_map(|&index| {
-            place += header[place..].find(&columns[index].header).unwrap_or(0);
-            (index >= column).then(|| width(&header[..place]))
-        })
+    let layout = Layout {
+        columns,
+        shown,
+        header,
     };
-    let end = lines.iter().map(|line| width(line.trim_end())).max();
+    let table_width = lines
+        .iter()
+        .map(|line| width(line.trim_end()))
+        .max()
+        .unwrap_or(0);
     let painted = screen.and(columns.iter().position(|column| column.is_painted));
+
     let mut text = shortened(header, max_width(screen)) + "\n";
     for ((line, cells), (tail, tone)) in lines.iter().skip(1).zip(&grid).zip(tails) {
         let mut line = line.trim_end().to_owned();
         if let Some(tail) = tail {
-            let start = start(cells.len()).unwrap_or(end.unwrap_or(0) + GAP);
-            line += &(" ".repeat(start.saturating_sub(width(&line)).max(1)) + &tail);
+            let start = layout.start(cells.len()).unwrap_or(table_width + GAP);
+            let padding = start.saturating_sub(width(&line)).max(1);
+            line += &" ".repeat(padding);
+            line += &tail;
         }
-        let mut line = shortened(&line, max_width(screen));
-        let byte = |column| start(column).and_then(|start| offset(&line, start));
-        let byte = |column| byte(column).unwrap_or(line.len());
-        let span = painted.map_or(0..line.len(), |column| byte(column)..byte(column + 1));
+        line = shortened(&line, max_width(screen));
+
+        let span = match painted {
+            Some(column) => layout.byte_range(&line, column),
+            None => 0..line.len(),
+        };
         line.replace_range(span.clone(), &tone.paint_line(&line[span], screen));
         text += &(line + "\n");
     }
     text
+}
+
+/// The positions of a table's columns, which are found by their names in the header line.
+struct Layout<'a> {
+    columns: &'a [TableColumn],
+    /// The visible columns, as indexes of `columns`.
+    shown: Vec<usize>,
+    header: &'a str,
+}
+
+impl Layout<'_> {
+    /// Returns where a column starts on the screen or, if it is hidden, where the next visible
+    /// column starts.
+    fn start(&self, column: usize) -> Option<usize> {
+        let mut byte = 0;
+        for &index in &self.shown {
+            let name = &self.columns[index].header;
+            byte += self.header[byte..].find(name).unwrap_or(0);
+            if index >= column {
+                return Some(width(&self.header[..byte]));
+            }
+        }
+        None
+    }
+
+    /// Returns the bytes of `line` that are in a column or in the gap after it.
+    fn byte_range(&self, line: &str, column: usize) -> Range<usize> {
+        self.first_byte(line, column)..self.first_byte(line, column + 1)
+    }
+
+    fn first_byte(&self, line: &str, column: usize) -> usize {
+        self.start(column)
+            .and_then(|start| offset(line, start))
+            .unwrap_or(line.len())
+    }
 }
 
 /// Returns the indexes of the columns that fit, and the lines, header first.
@@ -98,32 +142,44 @@ fn aligned(
     screen: Option<Screen>,
 ) -> (Vec<usize>, Vec<String>) {
     let mut shown = Vec::new();
-    let mut needs = Vec::new();
+    let mut min_widths = Vec::new();
     for (index, column) in columns.iter().enumerate() {
-        let cells = grid.iter().filter_map(|cells| cells.get(index));
-        let widest = cells.map(|cell| width(cell)).max().unwrap_or(0);
+        let widest = grid
+            .iter()
+            .filter_map(|cells| cells.get(index))
+            .map(|cell| width(cell))
+            .max()
+            .unwrap_or(0);
         if widest > 0 {
             shown.push(index);
         }
-        needs.push(widest.min(column.narrowest).max(width(&column.header)) + GAP);
+        min_widths.push(widest.min(column.narrowest).max(width(&column.header)) + GAP);
     }
+
     // The last column needs no gap after it.
     let room = max_width(screen).saturating_add(GAP);
-    let fits = |shown: &[usize]| shown.iter().map(|&index| needs[index]).sum::<usize>() <= room;
+    let fits = |shown: &[usize]| {
+        let needed: usize = shown.iter().map(|&index| min_widths[index]).sum();
+        needed <= room
+    };
     while !fits(&shown)
         && let Some(rank @ 1..) = shown.iter().map(|&index| columns[index].rank).max()
     {
         shown.retain(|&index| columns[index].rank != rank);
     }
+
     let mut table = comfy_table::Table::new();
     table.load_style(NOTHING).set_truncation_indicator("…");
     let headers: Vec<_> = columns.iter().map(|column| column.header.clone()).collect();
     for cells in [&headers].into_iter().chain(grid) {
-        let cell = |&index: &usize| cells.get(index).map_or("", String::as_str);
-        let mut row = Row::from(shown.iter().map(cell));
+        let visible = shown
+            .iter()
+            .map(|&index| cells.get(index).map_or("", String::as_str));
+        let mut row = Row::from(visible);
         row.max_height(1);
         table.add_row(row);
     }
+
     for (column, &index) in table.column_iter_mut().zip(&shown) {
         if columns[index].narrowest == WHOLE && fits(&shown) {
             column.set_constraint(ColumnConstraint::ContentWidth);
@@ -134,13 +190,15 @@ fn aligned(
         table.set_content_arrangement(ContentArrangement::Dynamic);
         table.set_width(u16::try_from(room).unwrap_or(u16::MAX));
     }
+
     (shown, table.lines().collect())
 }
 
 /// Returns the byte at which a line has filled this many columns of the terminal.
 fn offset(line: &str, columns: usize) -> Option<usize> {
-    let mut places = line.char_indices().map(|(place, _)| place);
-    places.find(|place| width(&line[..*place]) >= columns)
+    line.char_indices()
+        .map(|(byte, _)| byte)
+        .find(|&byte| width(&line[..byte]) >= columns)
 }
 
 #[cfg(test)]

@@ -12,17 +12,21 @@ use crate::system::shell::quote_for_any_shell;
 /// Formats a duration for people: its two largest units, down to seconds, or
 /// milliseconds if it is shorter.
 pub(crate) fn rough(length: Duration) -> String {
-    let pair = |large, unit, small, subunit| match small {
-        0 => format!("{large}{unit}"),
-        _ => format!("{large}{unit} {small}{subunit}"),
-    };
     let seconds = length.as_secs();
     match seconds {
         0 if length.as_millis() > 0 => format!("{}ms", length.as_millis()),
         0..60 => format!("{seconds}s"),
-        60..3600 => pair(seconds / 60, "m", seconds % 60, "s"),
-        3600..86_400 => pair(seconds / 3600, "h", seconds / 60 % 60, "m"),
-        _ => pair(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
+        60..3600 => two_units(seconds / 60, "m", seconds % 60, "s"),
+        3600..86_400 => two_units(seconds / 3600, "h", seconds / 60 % 60, "m"),
+        _ => two_units(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
+    }
+}
+
+/// Returns `2m 5s`, or `2m` instead of `2m 0s`.
+fn two_units(large: u64, unit: &str, small: u64, subunit: &str) -> String {
+    match small {
+        0 => format!("{large}{unit}"),
+        _ => format!("{large}{unit} {small}{subunit}"),
     }
 }
 
@@ -47,12 +51,14 @@ fn at_clock(at: impl AnyTime, now: impl AnyTime, with_zone: bool) -> String {
     let (Some(at), Some(now)) = (zoned(at), zoned(now)) else {
         return "an unknown time".to_owned();
     };
+
     let days = at.date().duration_since(now.date()).as_hours() / 24;
     let format = match days.abs() {
         0 => "%H:%M",
         1..=6 => "%a %H:%M",
         _ => "%Y-%m-%d %H:%M",
     };
+
     let with_zone = with_zone || at.offset() != now.offset();
     let zone = if with_zone { " %Z" } else { "" };
     at.strftime(&format!("{format}{zone}")).to_string()
@@ -80,8 +86,10 @@ pub(crate) fn dated(at: impl AnyTime) -> String {
 }
 
 fn formatted(at: Option<impl AnyTime>, format: &str) -> String {
-    let text = at.and_then(zoned).map(|at| at.strftime(format).to_string());
-    text.unwrap_or_else(|| "unknown".to_owned())
+    match at.and_then(zoned) {
+        Some(at) => at.strftime(format).to_string(),
+        None => "unknown".to_owned(),
+    }
 }
 
 pub(crate) fn rfc3339(at: impl AnyTime) -> Option<String> {
@@ -117,6 +125,7 @@ pub(super) fn is_hidden(letter: char) -> bool {
     if letter.is_ascii() || letter.is_whitespace() {
         return false;
     }
+
     // Unicode classifies these Hangul fillers as letters, but they are invisible.
     const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
     // The debug form of a string escapes unprintable characters, but no accent that
@@ -130,6 +139,7 @@ pub(super) fn shell_word(text: &str) -> String {
     if plain(text) == text {
         return quote_for_any_shell(text);
     }
+
     let bytes = text.bytes().map(|byte| match byte {
         b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => char::from(byte).to_string(),
         _ => format!("\\{byte:03o}"),

@@ -76,30 +76,36 @@ pub(super) fn write_line(level: &str, line: &dyn Display) {
     let message = plain(&line.to_string());
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.printed.push(message.clone()));
-    let text = JSON_LOG.get().and_then(|log| {
-        let line = JsonLine {
-            time: now_in_rfc3339(),
-            level,
-            run: &log.run,
-            pid: std::process::id(),
-            key: log.key.as_ref(),
-            message: &message,
-        };
-        line.text()
-    });
-    let text = text.unwrap_or_else(|| {
+
+    let text = as_json(level, &message).unwrap_or_else(|| {
         let line = format!("dblock: {message}");
         up_to(&line, LINE_MAX).to_owned() + "\n"
     });
     write(&text);
 }
 
+/// Returns the message as a line of JSON, if the user wants JSON.
+fn as_json(level: &str, message: &str) -> Option<String> {
+    let log = JSON_LOG.get()?;
+    let line = JsonLine {
+        time: now_in_rfc3339(),
+        level,
+        run: &log.run,
+        pid: std::process::id(),
+        key: log.key.as_ref(),
+        message,
+    };
+    line.text()
+}
+
 pub(super) fn write_error(level: &str, message: &ErrorMessage<'_>) {
     #[cfg(test)]
     crate::system::simulated::answer!(|host| host.printed.push(message.to_string()));
+
     if is_json() || !io::stderr().is_terminal() {
         return write_line(level, message);
     }
+
     let lines = message.lines(size(&io::stderr()).0);
     write(&(up_to(lines.trim_end(), LINE_MAX).to_owned() + "\n"));
 }

@@ -73,7 +73,9 @@ impl Console {
     /// Prints the advice that was withheld, because it may explain a configuration error.
     pub(crate) fn print_withheld_advice(self) {
         if let Ok(mut withheld) = WITHHELD.lock() {
-            withheld.drain(..).for_each(|line| self.warn(&line));
+            for line in withheld.drain(..) {
+                self.warn(&line);
+            }
         }
     }
 
@@ -108,10 +110,12 @@ impl Console {
     /// Reports a new connection, if there is one.
     pub(crate) fn connected(self, connected: Option<&Connected>) {
         let Some(new) = connected else { return };
+
         let to = &new.to;
         let took = exactly(new.took);
         let how = if new.encrypted { " with TLS" } else { "" };
         self.info(&format_args!("connected to {to}{how} in {took}"));
+
         if let Some(advice) = &new.advice {
             self.warn(&format_args!("warning: {advice}"));
         }
@@ -139,6 +143,7 @@ pub(crate) fn deliver(text: impl AsRef<[u8]>) -> io::Result<()> {
             .push(String::from_utf8_lossy(text.as_ref()).into_owned());
         Ok(())
     });
+
     if origin::was_closed(1) {
         return Err(io::Error::other("standard output is closed"));
     }
@@ -168,29 +173,39 @@ pub(crate) fn can_ask() -> bool {
 /// Prints a paragraph for a person on standard error, wrapped at words.
 pub(crate) fn paragraph(text: &str, indent: usize) {
     let line = " ".repeat(indent) + &plain(text);
-    explain(&(wrapped(&line, size(&io::stderr()).0, indent).join("\n") + "\n"));
+    explain_wrapped(&line, indent);
 }
 
 /// Prints an item of a numbered list on standard error, wrapped at words.
 pub(crate) fn list_item(number: usize, text: &str) {
     let label = format!("{number:>3}) ");
     let line = format!("{label}{}", plain(text));
-    explain(&(wrapped(&line, size(&io::stderr()).0, label.len()).join("\n") + "\n"));
+    explain_wrapped(&line, label.len());
+}
+
+fn explain_wrapped(line: &str, indent: usize) {
+    let (width, _) = size(&io::stderr());
+    let lines = wrapped(line, width, indent);
+    explain(&(lines.join("\n") + "\n"));
 }
 
 /// Asks a question on the terminal. Returns the answer, or `None` at the end of the input.
 pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
     for line in question.split_inclusive('\n') {
         let end = if line.ends_with('\n') { "\n" } else { "" };
-        io::stderr().write_all((plain(line.trim_end_matches('\n')) + end).as_bytes())?;
+        let shown = plain(line.trim_end_matches('\n')) + end;
+        io::stderr().write_all(shown.as_bytes())?;
     }
+
     let mut answer = String::new();
-    let length = io::stdin().read_line(&mut answer)?;
-    Ok((length > 0).then(|| answer.trim().to_owned()))
+    if io::stdin().read_line(&mut answer)? == 0 {
+        return Ok(None);
+    }
+    Ok(Some(answer.trim().to_owned()))
 }
 
 /// Asks for confirmation. Any answer other than `y` or `yes` means no.
 pub(crate) fn confirm(question: &str) -> io::Result<bool> {
-    let answer = ask(&format!("{question} Type yes to confirm: "))?;
-    Ok(["y", "yes"].contains(&answer.unwrap_or_default().to_lowercase().as_str()))
+    let answer = ask(&format!("{question} Type yes to confirm: "))?.unwrap_or_default();
+    Ok(matches!(answer.to_lowercase().as_str(), "y" | "yes"))
 }

@@ -37,19 +37,26 @@ impl ProgressLine {
         if self.console.quiet {
             return;
         }
+
         if self.in_place {
-            if self.shown != line {
-                self.clear();
-                // A wrapped line could not be cleared.
-                let columns = size(&io::stderr()).0.saturating_sub(1);
-                let text = shortened(&plain(&format!("dblock: {line}")), columns);
-                io::stderr().write_all(text.as_bytes()).ok();
-                line.clone_into(&mut self.shown);
-            }
+            self.redraw(line);
         } else if clock::now() >= self.again_at {
             write_line("notice", &line);
             self.again_at = clock::now() + Self::EVERY;
         }
+    }
+
+    fn redraw(&mut self, line: &str) {
+        if self.shown == line {
+            return;
+        }
+        self.clear();
+
+        // A wrapped line could not be cleared.
+        let (width, _) = size(&io::stderr());
+        let text = shortened(&plain(&format!("dblock: {line}")), width.saturating_sub(1));
+        io::stderr().write_all(text.as_bytes()).ok();
+        line.clone_into(&mut self.shown);
     }
 
     /// Clears the line to make room for another one.
