@@ -37,9 +37,9 @@ pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
 /// sentences of all versions, so these phrases are part of their format.
 pub(super) fn reason(entry: &Entry) -> Option<String> {
     let key = format!("\"{}\"", entry.grant.key);
-    let text = whole_reason(entry)?;
-    let text = text.replace(&format!(" under {key}"), "");
-    let text = text.replace(&format!(" on {key}"), "");
+    let text = whole_reason(entry)?
+        .replace(&format!(" under {key}"), "")
+        .replace(&format!(" on {key}"), "");
     let bare = text.strip_prefix(&format!("{key} was "));
     Some(bare.unwrap_or(&text).to_owned())
 }

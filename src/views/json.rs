@@ -79,6 +79,7 @@ impl<'a> StatusRow<'a> {
             waiting_ms: to_millis(waiter.waiting),
         });
         let has_slot = row.kind != Kind::Block;
+
         Self {
             key: &row.grant.key,
             slot: has_slot.then_some(row.grant.slot),
@@ -131,6 +132,7 @@ impl<'a> HistoryRow<'a> {
     pub(crate) fn new(entry: &'a Entry, details: &'a Details) -> Self {
         let context = details.contexts.get(&entry.grant);
         let was_stopped = context.is_some_and(|context| context.details.stopped_by.is_some());
+
         Self {
             key: &entry.grant.key,
             slot: entry.grant.slot,
@@ -225,9 +227,12 @@ pub(crate) struct DueTimes {
 
 impl DueTimes {
     pub(crate) fn of(start: Option<&ScheduledStart>) -> Self {
+        let Some(start) = start else {
+            return Self::default();
+        };
         Self {
-            due: start.and_then(|start| start.format(start.due_at)),
-            last_due: start.and_then(|start| start.format(start.admission.last_due?)),
+            due: start.format(start.due_at),
+            last_due: start.admission.last_due.and_then(|at| start.format(at)),
         }
     }
 

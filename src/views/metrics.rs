@@ -53,17 +53,25 @@ pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
 /// metrics: an alert on their age would fall silent without them, just when no job can run.
 pub(crate) fn render_outage(previous: &str, now: HostTime) -> String {
     let (name, help) = LAST_SUCCESS;
-    let sample_in = |line: &str| {
-        let (labels, value) = line.strip_prefix(name)?.rsplit_once(' ')?;
-        let is_sample = labels.starts_with('{') && value.parse::<f64>().is_ok();
-        is_sample.then(|| (labels.to_owned(), value.to_owned()))
-    };
-    let last_successes = Vec::from_iter(previous.lines().filter_map(sample_in));
+    let last_successes: Vec<_> = previous
+        .lines()
+        .filter_map(|line| parse_sample(line, name))
+        .collect();
+
     let mut metrics = liveness(false, now);
     if !last_successes.is_empty() {
         metrics.push((name, help, last_successes));
     }
     text(metrics)
+}
+
+/// Reads a line such as `name{key="a"} 1.5`.
+fn parse_sample(line: &str, name: &str) -> Option<Sample> {
+    let (labels, value) = line.strip_prefix(name)?.rsplit_once(' ')?;
+    if !labels.starts_with('{') || value.parse::<f64>().is_err() {
+        return None;
+    }
+    Some((labels.to_owned(), value.to_owned()))
 }
 
 fn text(metrics: Vec<Metric>) -> String {
@@ -100,10 +108,13 @@ fn liveness(is_up: bool, now: HostTime) -> Vec<Metric> {
 
 /// Returns the entries whose keys become labels: the first [`UNNAMED`], and those that are named.
 fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&'a Key, T)> {
-    let is_named = |key: &Key| named.iter().any(|named| named.facts.key == key);
-    let entries = entries.into_iter().enumerate();
-    let kept = entries.filter(|(place, (key, _))| *place < UNNAMED || is_named(key));
-    kept.map(|(_, entry)| entry).collect()
+    let mut kept = Vec::new();
+    for (place, (key, value)) in entries.into_iter().enumerate() {
+        if place < UNNAMED || named.iter().any(|named| named.facts.key == key) {
+            kept.push((key, value));
+        }
+    }
+    kept
 }
 
 /// Returns the severities of the named keys and of all keys in `dblock_key_trouble`, even a
@@ -113,34 +124,41 @@ fn severities(overview: &Overview, named: &[NamedKey<'_>]) -> Metric {
     let troubles = labelled(overview.troubles(), named);
     let mut keys = BTreeSet::from_iter(troubles.into_iter().map(|(key, _)| key));
     keys.extend(named.iter().map(|named| named.facts.key));
-    let sample_of = |key: &Key| {
+
+    let mut samples = Vec::new();
+    for key in keys {
         let value = match severity_of(overview, key) {
             None => 0,
             Some(AlertSeverity::Info) => 1,
             Some(AlertSeverity::Warning) => 2,
             Some(AlertSeverity::Critical) => 3,
         };
-        sample(&[("key", key)], value)
-    };
+        samples.push(sample(&[("key", key)], value));
+    }
+
     (
         "dblock_key_severity",
         "Severity of this key's trouble: 0 none, 1 info, 2 warning, 3 critical.",
-        keys.into_iter().map(sample_of).collect(),
+        samples,
     )
 }
 
 /// Returns the misses of the named keys, and of the keys with the latest misses.
 fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
-    let schedules = overview.schedules.iter();
-    let misses = schedules.filter_map(|schedule| Some((schedule.job.key(), schedule.missed()?)));
-    let mut misses = Vec::from_iter(misses);
+    let mut misses: Vec<_> = overview
+        .schedules
+        .iter()
+        .filter_map(|schedule| Some((schedule.job.key(), schedule.missed()?)))
+        .collect();
     misses.sort_by_key(|(_, missed)| Reverse(missed.last));
+
     let mut totals = Vec::new();
     let mut times = Vec::new();
     for (key, missed) in labelled(misses, named) {
         totals.push(sample(&[("key", key)], missed.total));
         times.push(sample(&[("key", key)], timestamp(missed.last)));
     }
+
     vec![
         (
             "dblock_missed_due_times_total",
@@ -170,9 +188,10 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         .filter(|schedule| schedule.job.is_overdue());
     let kinds =
         DiagnosisKind::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
-    let troubles = labelled(overview.troubles(), named).into_iter();
-    let troubles =
-        troubles.map(|(key, diagnosis)| sample(&[("key", key), ("diagnosis", &diagnosis.kind)], 1));
+    let troubles = labelled(overview.troubles(), named)
+        .into_iter()
+        .map(|(key, diagnosis)| sample(&[("key", key), ("diagnosis", &diagnosis.kind)], 1));
+
     vec![
         (
             "dblock_locks",
@@ -208,64 +227,78 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
 }
 
 fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
-    let keys = |value: fn(&NamedKey<'_>) -> Option<String>| {
-        let sample_of = |key: &NamedKey<'_>| Some(sample(&[("key", key.facts.key)], value(key)?));
-        named.iter().filter_map(sample_of).collect()
-    };
-    let leases = |value: fn(&Holder) -> Duration| {
-        let rows = named.iter().flat_map(|key| key.facts.rows);
-        let samples = rows.filter(|row| row.state.is_live()).map(|row| {
-            let Grant { key, slot, .. } = &row.grant;
-            let host = &row.claimant.host;
-            sample(
-                &[("key", key), ("slot", slot), ("host", host)],
-                seconds(value(row)),
-            )
-        });
-        samples.collect()
-    };
     vec![
         (
             "dblock_key_waiters",
             "Number of processes that wait for this key.",
-            keys(|key| Some(key.facts.waiters.len().to_string())),
+            per_key(named, |key| Some(key.facts.waiters.len())),
         ),
         (
             "dblock_key_skips_in_a_row",
             "Number of attempts that found the key busy since it was last granted.",
-            keys(|key| Some(key.skipped.to_string())),
+            per_key(named, |key| Some(key.skipped)),
         ),
         (
             "dblock_key_overdue",
             "1 if a job with --every has missed its time, else 0.",
-            keys(|key| Some(u8::from(key.facts.schedule?.job.is_overdue()).to_string())),
+            per_key(named, |key| {
+                Some(u8::from(key.facts.schedule?.job.is_overdue()))
+            }),
         ),
         (
             "dblock_lease_held_seconds",
             "Time since the grant of a lease that is held.",
-            leases(|row| row.held),
+            per_live_lease(named, |row| row.held),
         ),
         (
             "dblock_lease_remaining_seconds",
             "Time until the end of a lease that is held.",
-            leases(|row| row.remaining),
+            per_live_lease(named, |row| row.remaining),
         ),
         (
             "dblock_last_end_timestamp_seconds",
             "Time when the key's last lease ended.",
-            keys(|key| key.last_end.map(timestamp)),
+            per_key(named, |key| key.last_end.map(timestamp)),
         ),
         (
             LAST_SUCCESS.0,
             LAST_SUCCESS.1,
-            keys(|key| key.last_success.map(timestamp)),
+            per_key(named, |key| key.last_success.map(timestamp)),
         ),
         (
             "dblock_last_success_duration_seconds",
             "How long the key's last successful run took.",
-            keys(|key| Some(seconds(key.facts.success()?.took?))),
+            per_key(named, |key| Some(seconds(key.facts.success()?.took?))),
         ),
     ]
+}
+
+/// Returns a sample for each key that has a value.
+fn per_key<T: Display>(
+    named: &[NamedKey<'_>],
+    value_of: fn(&NamedKey<'_>) -> Option<T>,
+) -> Vec<Sample> {
+    let mut samples = Vec::new();
+    for key in named {
+        if let Some(value) = value_of(key) {
+            samples.push(sample(&[("key", key.facts.key)], value));
+        }
+    }
+    samples
+}
+
+fn per_live_lease(named: &[NamedKey<'_>], value_of: fn(&Holder) -> Duration) -> Vec<Sample> {
+    named
+        .iter()
+        .flat_map(|key| key.facts.rows)
+        .filter(|row| row.state.is_live())
+        .map(|row| {
+            let Grant { key, slot, .. } = &row.grant;
+            let host = &row.claimant.host;
+            let value = seconds(value_of(row));
+            sample(&[("key", key), ("slot", slot), ("host", host)], value)
+        })
+        .collect()
 }
 
 fn seconds(length: Duration) -> String {
@@ -278,12 +311,14 @@ fn timestamp(at: impl AnyTime) -> String {
 }
 
 fn sample(labels: &[(&str, &dyn Display)], value: impl Display) -> Sample {
-    let labels = labels.iter().map(|(name, text)| {
-        let text = plain(&text.to_string()).replace('\\', r"\\");
-        format!("{name}=\"{}\"", text.replace('"', "\\\""))
-    });
-    let labels = Vec::from_iter(labels).join(",");
-    (format!("{{{labels}}}"), value.to_string())
+    let mut pairs = Vec::new();
+    for (name, text) in labels {
+        let escaped = plain(&text.to_string())
+            .replace('\\', r"\\")
+            .replace('"', "\\\"");
+        pairs.push(format!("{name}=\"{escaped}\""));
+    }
+    (format!("{{{}}}", pairs.join(",")), value.to_string())
 }
 
 #[cfg(test)]

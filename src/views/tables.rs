@@ -27,50 +27,65 @@ pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Scr
     // A single host does not have to be named.
     let has_several_hosts = findings.windows(2).any(|two| two[0].host != two[1].host);
     let seen_width = room_for_seen(findings, has_several_hosts, screen);
+
     let mut rows = Vec::new();
     let mut advice = String::new();
     let mut has_listed_jobs = false;
     for finding in sorted {
         let host = if has_several_hosts { &finding.host } else { "" };
+        let is_problem = finding.severity != Severity::Ok;
         if finding.check != JOBS {
-            let tone = match finding.severity {
-                Severity::Ok => Tone::Good,
-                Severity::Warning => Tone::Odd,
-                Severity::Failure => Tone::Bad,
-            };
-            // Only the first line of a finding has these.
-            let mut labels = [finding.severity.as_str(), finding.check, host].map(String::from);
-            for seen in wrapped(&plain(&finding.seen), seen_width, 0) {
-                let [result, check, host] = mem::take(&mut labels);
-                rows.push(([result, check, host, seen], tone));
+            rows.extend(rows_for(finding, host, seen_width));
+            if is_problem {
+                advice += &advice_for(finding, host, screen);
             }
-        }
-        if finding.severity != Severity::Ok && finding.check == JOBS {
-            if !mem::replace(&mut has_listed_jobs, true) {
-                advice += &troubled_jobs(jobs, screen);
-            }
-        } else if finding.severity != Severity::Ok {
-            advice += &advice_for(finding, host, screen);
-        } else if finding.check == JOBS {
+        } else if !is_problem {
             let note = wrapped(&format!("note: {}", finding.seen), max_width(screen), 6);
             advice += &format!("\n{}\n", note.join("\n"));
+        } else if !has_listed_jobs {
+            advice += &troubled_jobs(jobs, screen);
+            has_listed_jobs = true;
         }
     }
+
     table(&columns, rows, screen) + &advice
+}
+
+/// Returns a row for each line of what was seen, wrapped to `seen_width`.
+fn rows_for(finding: &Finding, host: &str, seen_width: usize) -> Vec<([String; 4], Tone)> {
+    let tone = match finding.severity {
+        Severity::Ok => Tone::Good,
+        Severity::Warning => Tone::Odd,
+        Severity::Failure => Tone::Bad,
+    };
+
+    // Only the first line of a finding has these.
+    let mut labels = [finding.severity.as_str(), finding.check, host].map(String::from);
+    let mut rows = Vec::new();
+    for seen in wrapped(&plain(&finding.seen), seen_width, 0) {
+        let [result, check, host] = mem::take(&mut labels);
+        rows.push(([result, check, host, seen], tone));
+    }
+    rows
 }
 
 /// Returns the width that the other columns leave to SEEN.
 fn room_for_seen(findings: &[Finding], shows_hosts: bool, screen: Option<Screen>) -> usize {
-    let taken_by = |header: &str, cell: fn(&Finding) -> &str| {
-        let cells = findings.iter().map(|finding| width(cell(finding)));
-        cells.fold(header.len(), usize::max) + GAP
-    };
-    let mut taken = taken_by("RESULT", |finding| finding.severity.as_str())
-        + taken_by("CHECK", |finding| finding.check);
+    let mut taken = column_width(findings, "RESULT", |finding| finding.severity.as_str())
+        + column_width(findings, "CHECK", |finding| finding.check);
     if shows_hosts {
-        taken += taken_by("HOST", |finding| &finding.host);
+        taken += column_width(findings, "HOST", |finding| &finding.host);
     }
     max_width(screen).saturating_sub(taken).max("SEEN".len())
+}
+
+/// Returns the width of a column, with the gap after it.
+fn column_width(findings: &[Finding], header: &str, cell: fn(&Finding) -> &str) -> usize {
+    let widest = findings
+        .iter()
+        .map(|finding| width(cell(finding)))
+        .fold(header.len(), usize::max);
+    widest + GAP
 }
 
 /// Returns the diagnoses of the most urgent jobs, under one heading.
@@ -92,8 +107,10 @@ fn advice_for(finding: &Finding, host: &str, screen: Option<Screen>) -> String {
     let result = finding.severity.as_str();
     let at = if host.is_empty() { "" } else { " at " };
     let mut text = format!("\n{result}: {}{at}{host}\n", finding.check);
+
     let why = format!("  why:  {}", finding.why);
     text += &(wrapped(&why, max_width(screen), 8).join("\n") + "\n");
+
     // The remedy is not wrapped, because it may be a command to copy.
     let remedy = Vec::from_iter(finding.remedy.lines().map(plain)).join("\n        ");
     text + &format!("  do:   {remedy}\n")
@@ -106,7 +123,9 @@ pub(crate) fn config_table(settings: &[InForce], screen: Option<Screen>) -> Stri
         column("VALUE", 24, 0),
         column("FROM", 24, 0),
     ];
-    let cells = |row: &InForce| [&row.name, &row.value, &row.from].map(String::clone);
-    let rows = settings.iter().map(|row| (cells(row), Tone::Good));
+    let rows = settings.iter().map(|row| {
+        let cells = [row.name.clone(), row.value.clone(), row.from.clone()];
+        (cells, Tone::Good)
+    });
     table(&columns, rows, screen)
 }

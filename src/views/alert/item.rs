@@ -108,11 +108,15 @@ impl AlertItem {
     }
 
     fn of_alert(event: AlertEvent, key: &Key, alert: &Alert, now: HostTime) -> Self {
+        let mut facts = Vec::new();
+        if let Some(command) = &alert.command {
+            facts.push(("command", command.clone()));
+        }
+        if let Some(at) = alert.next_due {
+            facts.push(("next due", moment_in_zone(at, now)));
+        }
+
         let diagnosis = &alert.diagnosis;
-        let command = alert.command.clone().map(|it| ("command", it));
-        let next_due = alert
-            .next_due
-            .map(|at| ("next due", moment_in_zone(at, now)));
         Self {
             event,
             severity: alert.severity,
@@ -123,7 +127,7 @@ impl AlertItem {
             output: alert.output.clone(),
             command: alert.command.as_deref().map(plain),
             next_due: alert.next_due.and_then(rfc3339),
-            facts: command.into_iter().chain(next_due).collect(),
+            facts,
             details: Some(diagnosis.clone()),
         }
     }
@@ -150,6 +154,7 @@ impl AlertItem {
             Notification::RESTARTED => "the interruption",
             diagnosis => diagnosis,
         };
+
         let summary = format!("{key}: RECOVERED from {cause}. {how}");
         Self {
             key: Some(key.clone()),
@@ -163,6 +168,7 @@ impl AlertItem {
         let (Some(key), Some(diagnosis)) = (&self.key, &self.details) else {
             return remark(&self.summary, self.next_step.as_deref(), screen);
         };
+
         let name = match self.event {
             AlertEvent::Reminder => format!("Reminder: {key}"),
             _ => key.to_string(),

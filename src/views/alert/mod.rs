@@ -33,6 +33,7 @@ pub(crate) struct Message {
 fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
     let since = moment_in_zone(up.down_since, now);
     let mut text = format!("{host} can use the store again, which it could not since {since}");
+
     let mut scheduled = up.jobs.clone();
     scheduled.retain(|job| !up.unscheduled.contains(job));
     if !scheduled.is_empty() {
@@ -45,6 +46,7 @@ fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
         let jobs = some_of(&up.unscheduled);
         text += &format!(". The outage has stopped a run of {jobs}");
     }
+
     AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
 }
 
@@ -57,6 +59,7 @@ fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
     let mut step = format!(
         "run 'dblock status' on another host, to see whether the jobs run; then 'dblock doctor' on {host}"
     );
+
     match down.maintenance {
         Some(Maintenance::Until(end)) => {
             problem += &format!(", during maintenance until {}", time(end));
@@ -67,6 +70,7 @@ fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
         }
         None => {}
     }
+
     let problem = format!("{problem}: {}", down.why);
     AlertItem::new(
         AlertEvent::StoreDown,
@@ -82,16 +86,18 @@ impl Message {
         let mut items = match report {
             Report::StoreDown(down) => vec![store_down(down, host, now)],
             Report::Changes(up, updates) => {
-                let of_keys = updates.iter().flat_map(|update| items_of(update, now));
-                up.iter()
-                    .map(|up| store_up(up, host, now))
-                    .chain(of_keys)
-                    .collect()
+                let mut items = Vec::new();
+                if let Some(up) = up {
+                    items.push(store_up(up, host, now));
+                }
+                items.extend(updates.iter().flat_map(|update| items_of(update, now)));
+                items
             }
         };
         if items.is_empty() {
             return None;
         }
+
         items.sort_by_key(|item| (item.event, Reverse(item.severity)));
         Some(Self {
             subject: subject(&items, host),
@@ -111,25 +117,32 @@ impl Message {
 /// There is at least one batch. `reserved` is the number of other items in the first message.
 pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize, now: HostTime) -> Vec<&[KeyUpdate]> {
     let mut batches = Vec::new();
-    let (mut first, mut count, mut bytes) = (0, reserved, 0);
+    let mut first = 0;
+    let mut count = reserved;
+    let mut bytes = 0;
+
     for (index, update) in updates.iter().enumerate() {
         let items = Vec::from_iter(items_of(update, now));
         let own_bytes: usize = items.iter().map(|item| item.text(None).len() + 1).sum();
         let fits = count + items.len() <= DESCRIBED && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
             batches.push(&updates[first..index]);
-            (first, count, bytes) = (index, 0, 0);
+            first = index;
+            count = 0;
+            bytes = 0;
         }
         count += items.len();
         bytes += own_bytes;
     }
+
     batches.push(&updates[first..]);
     batches
 }
 
 fn items_of(update: &KeyUpdate, now: HostTime) -> impl Iterator<Item = AlertItem> {
-    let notifications = update.notifications.iter();
-    notifications
+    update
+        .notifications
+        .iter()
         .map(move |notification| AlertItem::of_notification(&update.key, notification, now))
 }
 

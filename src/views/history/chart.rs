@@ -72,9 +72,14 @@ fn diagnoses(
 ) -> String {
     let mut text = String::new();
     for (key, diagnosis) in overview.troubles().into_iter().take(LISTED) {
-        let quotes_output = diagnosis.kind.policy().quotes_output;
-        let is_quoted = |grant: &&Grant| quotes_output && grant.key == *key;
-        let output = outputs.keys().find(is_quoted).map(|grant| &outputs[grant]);
+        let output = if diagnosis.kind.policy().quotes_output {
+            outputs
+                .iter()
+                .find(|(grant, _)| grant.key == *key)
+                .map(|(_, output)| output)
+        } else {
+            None
+        };
         text += &paragraph(key, diagnosis, output, screen);
     }
     text + &more(overview.diagnoses.len(), "dblock status")
@@ -115,6 +120,7 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
     let Some(widest) = timeline.lanes.keys().map(|name| width(&plain(name))).max() else {
         return "nothing is recorded\n".to_owned();
     };
+
     let full = screen.map_or(WIDTH, |screen| screen.width);
     let margin = widest.min(full / 3) + 2;
     let room = full.saturating_sub(margin);
@@ -132,7 +138,8 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
         .map(|line| format!("{:margin$}{}\n", "", line.trim_end()))
         .collect();
     let mut text = joined(&[dated(timeline.from) + " to", end], " ", full) + &axis;
-    let mut used = Vec::new();
+
+    let mut used_glyphs = Vec::new();
     for (name, lane) in timeline.ordered() {
         let name = shortened(&plain(name), margin - 2);
         let tone = if lane.trouble.is_some() {
@@ -142,31 +149,41 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
         };
         let mut line = tone.paint_line(&name, screen) + &" ".repeat(margin - width(&name));
         for run in cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
-            used.extend(run[0]);
-            line += &match run[0] {
-                Some(glyph) => symbols(glyph, run.len(), screen),
-                None => " ".repeat(run.len()),
-            };
+            match run[0] {
+                Some(glyph) => {
+                    used_glyphs.push(glyph);
+                    line += &symbols(glyph, run.len(), screen);
+                }
+                None => line += &" ".repeat(run.len()),
+            }
         }
         if has_totals {
             let bad = lane.count(Glyph::Failed) + lane.count(Glyph::Broken);
             line += &format!("{:>6}{bad:>6}{:>6}", lane.bars.len(), lane.skipped());
         }
-        text.extend([line.trim_end(), "\n"]);
+        text += line.trim_end();
+        text += "\n";
     }
+
     // The first axis may scroll out of sight.
     if screen.is_some_and(|screen| timeline.lanes.len() > screen.height / 2) {
         text += &axis;
     }
-    if !used.is_empty() {
-        let glyphs = Glyph::BARS
-            .into_iter()
-            .chain([Glyph::Missed, Glyph::Skipped]);
-        let entry = |glyph| format!("{} {}", symbols(glyph, 1, screen), glyph.style().name);
-        let legend = Vec::from_iter(glyphs.filter(|glyph| used.contains(glyph)).map(entry));
-        text.extend(["\n", &joined(&legend, "   ", full)]);
+    if !used_glyphs.is_empty() {
+        text += "\n";
+        text += &legend(&used_glyphs, full, screen);
     }
     text
+}
+
+fn legend(used: &[Glyph], room: usize, screen: Option<Screen>) -> String {
+    let entries: Vec<_> = Glyph::BARS
+        .into_iter()
+        .chain([Glyph::Missed, Glyph::Skipped])
+        .filter(|glyph| used.contains(glyph))
+        .map(|glyph| format!("{} {}", symbols(glyph, 1, screen), glyph.style().name))
+        .collect();
+    joined(&entries, "   ", room)
 }
 
 /// Joins parts on one line if they fit, and otherwise gives each its own.
@@ -181,8 +198,9 @@ fn cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Op
         // The last column includes the present moment.
         timeline.from + offset as i64 + i64::from(column == columns)
     };
-    let cell = |column| lane.glyph_in(edge(column), edge(column + 1));
-    (0..columns).map(cell).collect()
+    (0..columns)
+        .map(|column| lane.glyph_in(edge(column), edge(column + 1)))
+        .collect()
 }
 
 /// Returns the line with the weekdays or times, and the line with the dates.
@@ -196,28 +214,35 @@ fn axis(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
         if !is_free(&labels) || place >= columns {
             continue;
         }
-        if place + label.len() >= columns {
-            // The last day has only just begun. Its name goes to the left of its tick, above it.
-            if date.is_some() && start_of_day(at) == start_of_day(timeline.to) {
-                labels = format!("{labels:place$}|");
-                let start = (place + 1).saturating_sub(TODAY.len());
-                while dates.len() >= start.max(1) {
-                    dates.truncate(
-                        dates
-                            .rfind(' ')
-                            .map_or(0, |space| dates[..space].trim_end().len()),
-                    );
-                }
-                dates = format!("{dates:start$}{TODAY}");
+
+        if place + label.len() < columns {
+            labels = format!("{labels:place$}|{label}");
+            if let Some(date) = date
+                && is_free(&dates)
+                && place + date.len() <= columns
+            {
+                dates = format!("{dates:place$}{date}");
             }
-            continue;
-        }
-        labels = format!("{labels:place$}|{label}");
-        if let Some(date) = date.filter(|date| is_free(&dates) && place + date.len() <= columns) {
-            dates = format!("{dates:place$}{date}");
+        } else if date.is_some() && start_of_day(at) == start_of_day(timeline.to) {
+            // The last day has only just begun. Its name goes to the left of its tick, above it.
+            labels = format!("{labels:place$}|");
+            dates = with_today(&dates, place);
         }
     }
+
     [labels, dates].map(|line| format!("{line:columns$}"))
+}
+
+/// Returns the line of dates with "today" ending at `place`. Dates that are in its way are dropped.
+fn with_today(mut dates: &str, place: usize) -> String {
+    let start = (place + 1).saturating_sub(TODAY.len());
+    while !dates.is_empty() && dates.len() >= start {
+        dates = match dates.rsplit_once(' ') {
+            Some((earlier, _last)) => earlier.trim_end(),
+            None => "",
+        };
+    }
+    format!("{dates:start$}{TODAY}")
 }
 
 /// A round time on the axis.
@@ -232,29 +257,47 @@ pub(super) struct AxisTick {
 
 /// Returns the ticks for an axis of this width.
 pub(super) fn ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick> {
-    let fits = |step: &i64| {
-        // Single days may be closer together, so that a week shows all of its names.
-        let spacing = if *step == DAY { 5 } else { 10 };
-        timeline.length() / 60_000 * spacing <= step * columns as i64
-    };
-    let [.., longest] = STEPS;
-    let step = STEPS.into_iter().find(fits).unwrap_or(longest);
+    let step = minutes_between_ticks(timeline, columns);
+
     let mut ticks = Vec::new();
     let mut next = start_of_day(timeline.from);
-    while let Some(day) = next.filter(|day| day.timestamp().as_millisecond() <= timeline.to) {
+    while let Some(day) = next
+        && day.timestamp().as_millisecond() <= timeline.to
+    {
         next = day.checked_add((step / DAY).max(1).days()).ok();
         for minute in (0..DAY).step_by(step as usize) {
             let time = day.saturating_add(minute.minutes());
             let at = time.timestamp().as_millisecond();
-            if Some(&time) < next.as_ref() && (timeline.from..=timeline.to).contains(&at) {
-                let format = |format| time.strftime(format).to_string();
-                let label = format(if minute == 0 { "%a" } else { "%H:%M" });
-                let date = (minute == 0).then(|| format("%m-%d"));
-                ticks.push(AxisTick { at, label, date });
+            let is_before_next = next.as_ref().is_some_and(|next| time < *next);
+            if !is_before_next || !(timeline.from..=timeline.to).contains(&at) {
+                continue;
             }
+
+            let is_midnight = minute == 0;
+            let format = if is_midnight { "%a" } else { "%H:%M" };
+            ticks.push(AxisTick {
+                at,
+                label: time.strftime(format).to_string(),
+                date: is_midnight.then(|| time.strftime("%m-%d").to_string()),
+            });
         }
     }
     ticks
+}
+
+/// Returns the shortest of [`STEPS`] that leaves room for the labels, or else the longest.
+fn minutes_between_ticks(timeline: &HistoryChart<'_>, columns: usize) -> i64 {
+    let minutes = timeline.length() / 60_000;
+    for step in STEPS {
+        // Single days may be closer together, so that a week shows all of its names.
+        let spacing = if step == DAY { 5 } else { 10 };
+        if minutes * spacing <= step * columns as i64 {
+            return step;
+        }
+    }
+
+    let [.., longest] = STEPS;
+    longest
 }
 
 fn start_of_day(at: i64) -> Option<ZonedDateTime> {

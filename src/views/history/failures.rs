@@ -27,8 +27,11 @@ impl<'a> Failures<'a> {
         for entry in leases.chain(timeline.ends_of_failures.iter().copied()) {
             keys.entry(&entry.grant.key).or_default().push(entry);
         }
-        let among = |runs| Self::among(runs, timeline.to);
-        let mut all: Vec<Self> = keys.into_values().filter_map(among).collect();
+
+        let mut all: Vec<Self> = keys
+            .into_values()
+            .filter_map(|runs| Self::among(runs, timeline.to))
+            .collect();
         all.sort_by_key(|failures| (failures.recovered, Reverse(failures.last.ended_at)));
         all
     }
@@ -38,6 +41,7 @@ impl<'a> Failures<'a> {
         let (bad, good): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.failed());
         let first = *bad.first()?;
         let last = *bad.last()?;
+
         let since = moment(first.ended_at?, now);
         let how = cause(last);
         let mut sentence = match bad.len() {
@@ -47,6 +51,7 @@ impl<'a> Failures<'a> {
             }
             count => format!("failed {count} times since {since} (last: {how})"),
         };
+
         let mut later = good.iter().filter(|run| run.ended_at > last.ended_at);
         let command = later.clone().find(|entry| entry.is_by_operator());
         let success = later.find(|run| run.succeeded());
@@ -55,10 +60,11 @@ impl<'a> Failures<'a> {
         } else if let Some(command) = command {
             sentence += &format!("; {} {}", outcome(command), moment(command.ended_at?, now));
         }
+
         Some(Self {
             last,
             sentence,
-            recovered: success.or(command).is_some(),
+            recovered: success.is_some() || command.is_some(),
         })
     }
 }

@@ -47,15 +47,22 @@ impl HistoryTable {
 
     fn cells(&self, entry: &Entry) -> [String; 9] {
         let has_slots = entry.grant.slot > 0 || !self.widest[Self::SLOT].is_empty();
-        let slot = has_slots.then(|| match entry.grant.slot {
-            _ if entry.grant.is_shared() => "shared".to_owned(),
-            slot => slot.to_string(),
-        });
-        let ended = entry.ended_at.map(|at| moment(at, self.now));
+        let slot = if !has_slots {
+            String::new()
+        } else if entry.grant.is_shared() {
+            "shared".to_owned()
+        } else {
+            entry.grant.slot.to_string()
+        };
+        let ended = match entry.ended_at {
+            Some(at) => moment(at, self.now),
+            None => "?".to_owned(),
+        };
+
         [
-            ended.unwrap_or_else(|| "?".to_owned()),
+            ended,
             entry.grant.key.to_string(),
-            slot.unwrap_or_default(),
+            slot,
             self.holder_cell(entry),
             entry.waited.map_or_else(|| "?".to_owned(), rough),
             rough(entry.held),
@@ -112,34 +119,31 @@ impl HistoryTable {
             column("COMMAND", 16, 3),
             column("NOTE", 16, 4),
         ];
-        let row = |entry| {
-            let mut cells = self.cells(entry);
-            // A script expects one line for each entry, and a narrow screen has no last column.
-            if self.screen.is_none() {
-                let notes = remark(entry).into_iter().chain(events(entry, details));
-                cells[Self::NOTE] = Vec::from_iter(notes).join("; ");
-            }
-            (cells, Glyph::of(entry).style().tone)
-        };
         // This row only sets the widths.
-        let ruler = [(self.widest.clone(), Tone::Good)];
-        let rows = table(&columns, entries.iter().map(row).chain(ruler), self.screen);
-        let mut rows = rows.split_inclusive('\n');
-        let header = rows.next().unwrap_or_default();
+        let ruler = (self.widest.clone(), Tone::Good);
+        let rows = entries
+            .iter()
+            .map(|entry| self.row(entry, details))
+            .chain([ruler]);
+        let laid_out = table(&columns, rows, self.screen);
+
+        let mut lines = laid_out.split_inclusive('\n');
+        let header = lines.next().unwrap_or_default();
         let mut text = String::new();
         if !self.begun && !entries.is_empty() {
             text += header;
             self.begun = true;
         }
+
         let latest = entries
             .iter()
             .rfind(|entry| outputs.contains_key(&entry.grant));
-        for (entry, row) in entries.iter().zip(rows) {
-            text += row;
+        for (entry, line) in entries.iter().zip(lines) {
+            text += line;
             if self.screen.is_some() {
                 for event in events(entry, details).chain(operator_and_reason(entry)) {
-                    let lines = wrapped(&plain(&format!("  {event}")), max_width(self.screen), 2);
-                    text += &(lines.join("\n") + "\n");
+                    let parts = wrapped(&plain(&format!("  {event}")), max_width(self.screen), 2);
+                    text += &(parts.join("\n") + "\n");
                 }
             }
             if let Some(output) = outputs.get(&entry.grant) {
@@ -149,16 +153,32 @@ impl HistoryTable {
         text
     }
 
+    fn row(&self, entry: &Entry, details: &Details) -> ([String; 9], Tone) {
+        let mut cells = self.cells(entry);
+        // A script expects one line for each entry, so its events go into the last column. A narrow
+        // screen has no such column, so a terminal shows them below the row.
+        if self.screen.is_none() {
+            let notes = remark(entry).into_iter().chain(events(entry, details));
+            cells[Self::NOTE] = Vec::from_iter(notes).join("; ");
+        }
+        (cells, Glyph::of(entry).style().tone)
+    }
+
     /// Returns the output of a job. On a terminal, only the latest output is shown in full, and
     /// earlier ones are cut to their last lines.
     fn quote(&self, output: &str, is_latest: bool) -> String {
         let is_whole = is_latest || self.screen.is_none();
         let surplus = output.lines().count().saturating_sub(Self::EARLIER_LINES);
         let omitted = if is_whole { 0 } else { surplus };
-        let ellipsis = (omitted > 0).then_some("…");
-        let lines = ellipsis.into_iter().chain(output.lines().skip(omitted));
-        let quote = |line| quoted(line, 2, self.screen);
-        lines.map(quote).collect()
+
+        let mut text = String::new();
+        if omitted > 0 {
+            text += &quoted("…", 2, self.screen);
+        }
+        for line in output.lines().skip(omitted) {
+            text += &quoted(line, 2, self.screen);
+        }
+        text
     }
 
     /// Returns the text after the last page.
@@ -174,29 +194,26 @@ impl HistoryTable {
 /// Says who has given a command, and why. A narrow screen has no room for that in the row.
 fn operator_and_reason(entry: &Entry) -> Option<String> {
     let who = at_host(&entry.claimant);
-    match entry.why_resolved() {
-        Some(why) => Some(format!("by {who}: {why}")),
-        // Nothing is added to "unblocked" or "retired".
-        None if entry.reason == Some(outcome(entry)) && entry.claimant.note.is_none() => None,
-        None if entry.is_by_operator() => Some(format!(
-            "{} by {who}{}",
-            entry.reason.as_ref()?,
-            note(&entry.claimant)
-        )),
-        None => None,
+    if let Some(why) = entry.why_resolved() {
+        return Some(format!("by {who}: {why}"));
     }
+
+    // A bare "unblocked" or "retired" is already in the row.
+    let repeats_the_row = entry.reason == Some(outcome(entry)) && entry.claimant.note.is_none();
+    if repeats_the_row || !entry.is_by_operator() {
+        return None;
+    }
+
+    let reason = entry.reason.as_ref()?;
+    Some(format!("{reason} by {who}{}", note(&entry.claimant)))
 }
 
 /// Returns what has happened to a run that its entry does not show.
 fn events(entry: &Entry, details: &Details) -> impl Iterator<Item = String> {
-    let details = details
-        .contexts
-        .get(&entry.grant)
-        .map(|context| &context.details);
-    details
-        .and_then(restart)
-        .into_iter()
-        .chain(details.and_then(stop))
+    let context = details.contexts.get(&entry.grant);
+    let restarted = context.and_then(|context| restart(&context.details));
+    let stopped = context.and_then(|context| stop(&context.details));
+    restarted.into_iter().chain(stopped)
 }
 
 pub(super) fn command(kind: Kind, who: &Claimant) -> String {
@@ -212,6 +229,7 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
     if skips.is_empty() {
         return "nothing was skipped\n".to_owned();
     }
+
     let now = clock::host_time();
     let columns = [
         column("HOUR", 16, 0).in_zone(now),
@@ -245,7 +263,10 @@ pub(super) fn cause_text(cause: Cause) -> &'static str {
 
 /// Returns a line of `history --follow`.
 pub(crate) fn history_line(entry: &Entry) -> String {
-    let note = remark(entry).map_or(String::new(), |note| format!(" ({note})"));
+    let note = match remark(entry) {
+        Some(note) => format!(" ({note})"),
+        None => String::new(),
+    };
     let line = format!(
         "{} \"{}\" of {}: {} after {}{note}",
         local(entry.ended_at),
@@ -261,7 +282,8 @@ pub(crate) fn history_line(entry: &Entry) -> String {
 pub(super) fn remark(entry: &Entry) -> Option<String> {
     match reason(entry) {
         Some(what) if entry.kind == Kind::Block => Some(what + &note(&entry.claimant)),
-        reason => reason.or_else(|| entry.claimant.note.clone()),
+        Some(reason) => Some(reason),
+        None => entry.claimant.note.clone(),
     }
 }
 
@@ -271,19 +293,25 @@ pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
     let rows = overview.rows.iter().filter(|row| row.grant.key == *key);
     let more = rows.clone().count().saturating_sub(1);
     let skipped = overview.skips.get(key).copied().unwrap_or(0);
-    let mut text = match rows.max_by_key(|row| (row.state == State::Blocked, row.held)) {
+
+    let main_row = rows.max_by_key(|row| (row.state == State::Blocked, row.held));
+    let mut text = match main_row {
         Some(row) if row.state == State::Blocked => headline(row, overview) + &note(&row.claimant),
         Some(row) => headline(row, overview),
         None => {
-            let mut schedules = overview.schedules.iter();
-            let schedule = schedules.find(|schedule| schedule.job.key() == key);
-            match schedule.filter(|schedule| schedule.job.is_overdue()) {
+            let overdue = overview
+                .schedules
+                .iter()
+                .find(|schedule| schedule.job.key() == key)
+                .filter(|schedule| schedule.job.is_overdue());
+            match overdue {
                 Some(schedule) => format!("overdue; {}", last_success(schedule, overview.now)),
                 None if skipped == 0 => return None,
                 None => "free".to_owned(),
             }
         }
     };
+
     if more > 0 {
         text += &format!(", and {more} more");
     }

@@ -34,8 +34,11 @@ const NARROW: usize = 8;
 
 /// Returns the runs whose last lines the page and the chart may show.
 pub(crate) fn quoted(timeline: &HistoryChart<'_>) -> Vec<Grant> {
-    let listed = Failures::of(timeline).into_iter().take(LIST_MAX);
-    listed.map(|failures| failures.last.grant.clone()).collect()
+    Failures::of(timeline)
+        .into_iter()
+        .take(LIST_MAX)
+        .map(|failures| failures.last.grant.clone())
+        .collect()
 }
 
 /// Returns the page for a timeline by key, for the skip counters, and for the state of
@@ -132,6 +135,7 @@ fn summary(timeline: &HistoryChart<'_>) -> Markup {
             }
         }
     };
+
     html! { h2 id="summary" { "Summary" } (table("summary", &columns, &rows)) }
 }
 
@@ -161,13 +165,16 @@ fn percent(timeline: &HistoryChart<'_>, at: i64) -> f64 {
     at.saturating_sub(timeline.from).max(0) as f64 * (100.0 / timeline.length() as f64)
 }
 
+/// Returns the CSS that puts a bar between two moments.
+fn position(timeline: &HistoryChart<'_>, from: i64, to: i64) -> String {
+    let left = percent(timeline, from);
+    let right = percent(timeline, to.min(timeline.to));
+    let width = (right - left).max(0.0);
+    // Keeps the narrowest bar visible at the end, too.
+    format!("left:min({left:.3}%,100% - 8px);width:{width:.3}%")
+}
+
 fn lanes(timeline: &HistoryChart<'_>) -> Markup {
-    let place = |from: i64, to: i64| {
-        let left = percent(timeline, from);
-        let width = (percent(timeline, to.min(timeline.to)) - left).max(0.0);
-        // Keeps the narrowest bar visible at the end, too.
-        format!("left:min({left:.3}%,100% - 8px);width:{width:.3}%")
-    };
     let ticks = ticks(timeline, COLUMNS);
     html! {
         h2 id="timeline" { "Timeline" }
@@ -192,24 +199,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                 }
                 // Screen readers find the same data in the tables.
                 div class="lane" role="img" aria-label=(alt_text(name, lane)) {
-                    @if let Some(block) = &lane.block {
-                        span class="bar blocked" style=(place(block.from, block.to))
-                            title=(tooltip(block)) {}
-                    }
-                    @for at in &lane.missed {
-                        span class="missed" style=(place(*at, *at))
-                            title={ "due at " (dated(*at)) ", but missed" } {}
-                    }
-                    @for bar in &lane.bars {
-                        a.bar.(bar.glyph.style().class).over[bar.is_resolved] tabindex="-1"
-                            href={ "#t" (bar.grant.token) } style=(place(bar.from, bar.to))
-                            title=(tooltip(bar)) {}
-                    }
-                    // On top, because skips happen while a lease is held.
-                    @for skips in &lane.skips {
-                        span class="skipped" style=(place(skips.hour, skips.last_at))
-                            title={ "skipped " (skips.count) " times" } {}
-                    }
+                    (bars(timeline, lane))
                 }
             }
         }
@@ -225,17 +215,44 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
     }
 }
 
+fn bars(timeline: &HistoryChart<'_>, lane: &Lane<'_>) -> Markup {
+    html! {
+        @if let Some(block) = &lane.block {
+            span class="bar blocked" style=(position(timeline, block.from, block.to))
+                title=(tooltip(block)) {}
+        }
+        @for at in &lane.missed {
+            span class="missed" style=(position(timeline, *at, *at))
+                title={ "due at " (dated(*at)) ", but missed" } {}
+        }
+        @for bar in &lane.bars {
+            a.bar.(bar.glyph.style().class).over[bar.is_resolved] tabindex="-1"
+                href={ "#t" (bar.grant.token) } style=(position(timeline, bar.from, bar.to))
+                title=(tooltip(bar)) {}
+        }
+        // On top, because skips happen while a lease is held.
+        @for skips in &lane.skips {
+            span class="skipped" style=(position(timeline, skips.hour, skips.last_at))
+                title={ "skipped " (skips.count) " times" } {}
+        }
+    }
+}
+
 fn alt_text(name: &str, lane: &Lane<'_>) -> String {
     let leases = Glyph::BARS.map(|glyph| (glyph.style().name, lane.count(glyph)));
-    let blocks = u64::from(lane.block.is_some());
-    let missed = lane.missed.len() as u64;
     let others = [
-        ("blocked", blocks),
-        ("missed", missed),
+        ("blocked", u64::from(lane.block.is_some())),
+        ("missed", lane.missed.len() as u64),
         ("skipped", lane.skipped()),
     ];
-    let counts = leases.iter().chain(&others).filter(|(_, count)| *count > 0);
-    plain(name) + &String::from_iter(counts.map(|(what, count)| format!("; {what}: {count}")))
+
+    let mut text = plain(name);
+    for (what, count) in leases.into_iter().chain(others) {
+        if count > 0 {
+            text += &format!("; {what}: {count}");
+        }
+    }
+    text
 }
 
 fn tooltip(bar: &Bar<'_>) -> String {
@@ -256,6 +273,7 @@ fn times(timeline: &HistoryChart<'_>) -> Markup {
         figures.extend(figure(timeline, &plain(name), lane, "held", held));
         figures.extend(figure(timeline, &plain(name), lane, "waited", waited));
     }
+
     html! {
         @if !figures.is_empty() {
             h2 { "Hold and wait times" }
@@ -276,6 +294,7 @@ fn figure(
     if lane.bars.len() < 2 || most < WORTH_A_CHART {
         return None;
     }
+
     let label = format!("{verb} for up to {}", brief(most));
     let stroke = |bar: &Bar<'_>| {
         let left = 2.0 + percent(timeline, bar.from) * 9.96;
@@ -301,15 +320,15 @@ fn figure(
 
 /// Lists the keys in trouble with their next steps, and the blocks.
 fn right_now(overview: &Overview) -> Markup {
-    let mut blocks = Vec::from_iter(
-        overview
-            .rows
-            .iter()
-            .filter(|row| row.state == State::Blocked),
-    );
-    blocks.retain(|row| !overview.diagnoses.contains_key(&row.grant.key));
+    let blocks: Vec<_> = overview
+        .rows
+        .iter()
+        .filter(|row| row.state == State::Blocked)
+        .filter(|row| !overview.diagnoses.contains_key(&row.grant.key))
+        .collect();
     let more =
         overview.diagnoses.len().saturating_sub(LIST_MAX) + blocks.len().saturating_sub(LIST_MAX);
+
     html! {
         h2 { "Right now" }
         @if let Some(unread) = &overview.unread {
@@ -352,8 +371,12 @@ fn step(step: &NextStep) -> Markup {
 
 fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>) -> Markup {
     let all = Failures::of(timeline);
-    let lanes = timeline.ordered().into_iter();
-    let losses = Vec::from_iter(lanes.filter_map(|(name, lane)| Some((name, lost_runs(lane)?))));
+    let losses: Vec<_> = timeline
+        .ordered()
+        .into_iter()
+        .filter_map(|(name, lane)| Some((name, lost_runs(lane)?)))
+        .collect();
+
     html! {
         h2 { "What went wrong" }
         @if all.is_empty() && losses.is_empty() { p { "No failure is recorded." } }
@@ -383,30 +406,33 @@ fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>
 /// Describes what has left no entry in the history, as in an outage of the store: due times without a
 /// success, and a run that could not record its end.
 fn lost_runs(lane: &Lane<'_>) -> Option<String> {
-    let gaps = lane.gaps.iter().map(|(first, last)| {
+    let mut parts = Vec::new();
+    for &(first, last) in &lane.gaps {
         if first == last {
-            format!("no success for the due time {}", dated(*first))
+            parts.push(format!("no success for the due time {}", dated(first)));
         } else {
-            format!(
+            parts.push(format!(
                 "no success for the due times from {} to {}",
-                dated(*first),
-                dated(*last)
-            )
+                dated(first),
+                dated(last)
+            ));
         }
-    });
-    let dead = lane
-        .bars
-        .iter()
-        .filter(|bar| bar.glyph == Glyph::Broken && bar.entry().is_none());
-    let dead = dead.map(|bar| {
-        let host = plain(&bar.claimant.host);
-        format!(
-            "the lease of the run of {} on {host} has expired",
-            dated(bar.from)
-        )
-    });
-    let parts = Vec::from_iter(gaps.chain(dead));
-    (!parts.is_empty()).then(|| parts.join("; "))
+    }
+
+    for bar in &lane.bars {
+        if bar.glyph == Glyph::Broken && bar.entry().is_none() {
+            let host = plain(&bar.claimant.host);
+            let start = dated(bar.from);
+            parts.push(format!(
+                "the lease of the run of {start} on {host} has expired"
+            ));
+        }
+    }
+
+    if parts.is_empty() {
+        return None;
+    }
+    Some(parts.join("; "))
 }
 
 fn skipped(skips: &[Skips]) -> Markup {
@@ -426,6 +452,7 @@ fn skipped(skips: &[Skips]) -> Markup {
             }
         }
     };
+
     html! {
         h2 id="skips" { "Skipped attempts" }
         @if skips.is_empty() { p { "None." } } @else { (table("skips", &columns, &rows)) }
@@ -440,6 +467,7 @@ fn leases(timeline: &HistoryChart<'_>) -> Markup {
         numbers(&["Waited", "Held"]),
         texts(&["Command", "Note"]),
     ];
+
     let mut bars: Vec<_> = timeline.bars().collect();
     bars.sort_by_key(|bar| std::cmp::Reverse((bar.to, bar.from)));
     let rows = html! { @for bar in bars { (lease(bar)) } };
@@ -452,7 +480,16 @@ fn lease(bar: &Bar<'_>) -> Markup {
         BarSource::Row(row) if row.state == State::Expired => row.state.as_str().to_owned(),
         BarSource::Row(row) => format!("{}, {} left", row.state.as_str(), rough(row.remaining)),
     };
-    let note = bar.entry().map_or(bar.claimant.note.clone(), remark);
+    let note = match bar.entry() {
+        Some(entry) => remark(entry),
+        None => bar.claimant.note.clone(),
+    };
+    let held_for = match bar.entry() {
+        Some(entry) => Some(entry.held),
+        None if bar.glyph == Glyph::Held => Some(bar.length()),
+        None => None,
+    };
+
     html! {
         tr id={ "t" (bar.grant.token) } {
             th scope="row" { (plain(bar.grant.key.as_str())) }
@@ -462,7 +499,7 @@ fn lease(bar: &Bar<'_>) -> Markup {
             td class="number" { (bar.grant.slot) }
             td class="holder" { (holder(bar.kind, bar.claimant)) }
             (time(waited(bar)))
-            (time(held(bar).or((bar.glyph == Glyph::Held).then(|| bar.length()))))
+            (time(held_for))
             td { (cut(&command(bar.kind, bar.claimant))) }
             td { (cut(&note.unwrap_or_default())) }
         }

@@ -12,6 +12,7 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
 };
 use crate::output::screen::Tone;
+use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
 /// The most missed due times that are drawn across a lane.
@@ -134,6 +135,7 @@ impl<'a> Bar<'a> {
             }
             State::Closing | State::Done => return None,
         };
+
         Some(Self {
             from,
             to: to.max(from),
@@ -155,6 +157,11 @@ impl<'a> Bar<'a> {
 
     pub(super) fn length(&self) -> Duration {
         Duration::from_millis(self.to.abs_diff(self.from))
+    }
+
+    /// Returns whether the bar is visible in `from..to`, as even one of zero length can be.
+    fn overlaps(&self, from: i64, to: i64) -> bool {
+        self.from < to && (self.to > from || self.from >= from)
     }
 }
 
@@ -185,14 +192,25 @@ impl Lane<'_> {
 
     /// Returns the most important glyph in `from..to`.
     pub(super) fn glyph_in(&self, from: i64, to: i64) -> Option<Glyph> {
-        // A lease of zero length is visible, too.
-        let overlaps = |bar: &&Bar<'_>| bar.from < to && (bar.to > from || bar.from >= from);
-        let bars = self.bars.iter().chain(&self.block).filter(overlaps);
-        let is_inside = |skips: &&Skips| skips.hour < to && skips.last_at >= from;
-        let skipped = self.skips.iter().any(is_inside).then_some(Glyph::Skipped);
-        let is_missed = self.missed.iter().any(|at| (from..to).contains(at));
-        let missed = is_missed.then_some(Glyph::Missed);
-        bars.map(|bar| bar.glyph).chain(skipped).chain(missed).max()
+        let mut glyph = self
+            .bars
+            .iter()
+            .chain(&self.block)
+            .filter(|bar| bar.overlaps(from, to))
+            .map(|bar| bar.glyph)
+            .max();
+
+        let has_skips = self
+            .skips
+            .iter()
+            .any(|skips| skips.hour < to && skips.last_at >= from);
+        if has_skips {
+            glyph = glyph.max(Some(Glyph::Skipped));
+        }
+        if self.missed.iter().any(|at| (from..to).contains(at)) {
+            glyph = glyph.max(Some(Glyph::Missed));
+        }
+        glyph
     }
 }
 
@@ -217,19 +235,9 @@ impl<'a> HistoryChart<'a> {
         since: Option<Duration>,
     ) -> Self {
         let since = since.map(|since| now.saturating_sub_unsigned(to_millis(since)));
-        let recorded: HashSet<&Grant> = entries.iter().map(|entry| &entry.grant).collect();
-        let current = rows
-            .iter()
-            .filter(|row| row.state.is_live() || !recorded.contains(&row.grant))
-            .filter_map(|row| Bar::of_row(row, now))
-            .filter(|bar| bar.glyph != Glyph::Broken || Some(bar.to) >= since);
+
         let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
-        let leases = entries.iter().filter(|entry| !entry.is_by_operator());
-        let resolutions = entries.iter().filter(|it| it.why_resolved().is_some());
-        let resolved_at = BTreeMap::from_iter(resolutions.map(|it| (&it.grant.key, it.ended_at)));
-        for mut bar in leases.filter_map(Bar::of_entry).chain(current) {
-            let resolution = resolved_at.get(&bar.grant.key).copied().flatten();
-            bar.is_resolved = bar.glyph >= Glyph::Failed && resolution >= Some(bar.to);
+        for bar in bars_of(entries, rows, now, since) {
             let key = bar.grant.key.as_str();
             let host = &bar.claimant.host;
             match (grouping, bar.glyph) {
@@ -239,63 +247,93 @@ impl<'a> HistoryChart<'a> {
                 (LanesArg::Host, _) => lanes.entry(host).or_default().bars.push(bar),
             }
         }
-        let bars = || lanes.values().flat_map(|lane| &lane.bars);
-        let skips = || skips.iter().filter(|skips| skips.cause != Cause::Done);
-        let to = bars().map(|bar| bar.to).fold(now, i64::max);
-        let to = skips().map(|skips| skips.last_at).fold(to, i64::max);
-        let first = bars().map(|bar| bar.from).min();
-        let from = since.or(first).unwrap_or(to.saturating_sub(HOUR));
+
+        let bars = lanes.values().flat_map(|lane| &lane.bars);
+        let skips = skips.iter().filter(|skips| skips.cause != Cause::Done);
+        let to = bars
+            .clone()
+            .map(|bar| bar.to)
+            .chain(skips.clone().map(|skips| skips.last_at))
+            .fold(now, i64::max);
+        let first_grant = bars.map(|bar| bar.from).min();
+        let from = since.or(first_grant).unwrap_or(to.saturating_sub(HOUR));
+
         if grouping == LanesArg::Key {
-            for hour in skips().filter(|hour| hour.last_at >= from) {
+            for hour in skips.filter(|hour| hour.last_at >= from) {
                 lanes.entry(hour.key.as_str()).or_default().skips.push(hour);
             }
         }
-        let ends_failures = |entry: &&Entry| entry.is_by_operator() && entry.kind != Kind::Block;
+
+        let ends_of_failures = entries
+            .iter()
+            .filter(|entry| entry.is_by_operator() && entry.kind != Kind::Block)
+            .collect();
         Self {
             from,
             to,
             lanes,
-            ends_of_failures: entries.iter().filter(ends_failures).collect(),
+            ends_of_failures,
         }
     }
 
     /// Adds the diagnoses and the missed due times to the lanes of keys.
     pub(crate) fn add_troubles(&mut self, overview: &'a Overview) {
-        let step = self.length() / MISSES_MAX;
         for schedule in &overview.schedules {
-            let next_due = |at| {
-                let at = StoreTime::from_unix_millis(at);
-                schedule.job.next_due(at).unix_millis()
-            };
-            let rows = overview.facts(schedule.job.key()).rows.iter();
-            let running = rows.filter(|row| row.is_running());
-            let running_since = running.filter_map(|row| row.acquired_at).min();
-            // A run in progress may yet succeed for its own due time, and for all later ones.
-            let is_open = |at: i64| running_since.is_some_and(|since| next_due(at) > since);
+            let rows = overview.facts(schedule.job.key()).rows;
+            let running_since = rows
+                .iter()
+                .filter(|row| row.is_running())
+                .filter_map(|row| row.acquired_at)
+                .min();
             for (first, last) in schedule.gaps() {
-                let [first, last] = [first, last].map(StoreTime::unix_millis);
-                let first = if first >= self.from {
-                    first
-                } else {
-                    next_due(self.from)
-                };
-                let times = successors(Some(first), |at| Some(next_due(at + step)));
-                let times = times.take_while(|at| *at <= last.min(self.to) && !is_open(*at));
-                let times = Vec::from_iter(times);
-                if let Some(first) = times.first().copied() {
-                    let lane = self.lanes.entry(schedule.job.key().as_str()).or_default();
-                    let all = successors(times.last().copied(), |at| Some(next_due(*at)));
-                    let last = all
-                        .take_while(|at| *at <= last.min(self.to) && !is_open(*at))
-                        .last();
-                    lane.gaps.push((first, last.unwrap_or(first)));
-                    lane.missed.extend(times);
-                }
+                self.add_gap(
+                    schedule,
+                    first.unix_millis(),
+                    last.unix_millis(),
+                    running_since,
+                );
             }
         }
+
         for (key, diagnosis) in &overview.diagnoses {
             self.lanes.entry(key.as_str()).or_default().trouble = Some(diagnosis.kind);
         }
+    }
+
+    /// Adds the due times from `first` to `last` as missed, as far as they are on the chart.
+    fn add_gap(
+        &mut self,
+        schedule: &'a ScheduleState,
+        mut first: i64,
+        last: i64,
+        running_since: Option<i64>,
+    ) {
+        let end = last.min(self.to);
+        // A run in progress may yet succeed for its own due time, and for all later ones.
+        let is_missed = |&at: &i64| {
+            at <= end && running_since.is_none_or(|since| next_due(schedule, at) <= since)
+        };
+
+        if first < self.from {
+            first = next_due(schedule, self.from);
+        }
+        let step = self.length() / MISSES_MAX;
+        let drawn: Vec<i64> = successors(Some(first), |at| Some(next_due(schedule, at + step)))
+            .take_while(is_missed)
+            .collect();
+        let Some(&last_drawn) = drawn.last() else {
+            return;
+        };
+
+        // The steps may have jumped over the last missed due times.
+        let last_missed = successors(Some(last_drawn), |at| Some(next_due(schedule, *at)))
+            .take_while(is_missed)
+            .last()
+            .unwrap_or(last_drawn);
+
+        let lane = self.lanes.entry(schedule.job.key().as_str()).or_default();
+        lane.gaps.push((first, last_missed));
+        lane.missed.extend(drawn);
     }
 
     /// Lets the chart begin with its first run, missed due time or skip, if that is later than its
@@ -330,12 +368,51 @@ impl<'a> HistoryChart<'a> {
     }
 }
 
+/// Returns the bars of the ended leases, followed by those of the current rows.
+fn bars_of<'a>(
+    entries: &'a [Entry],
+    rows: &'a [Holder],
+    now: i64,
+    since: Option<i64>,
+) -> Vec<Bar<'a>> {
+    let ended = entries
+        .iter()
+        .filter(|entry| !entry.is_by_operator())
+        .filter_map(Bar::of_entry);
+    let recorded: HashSet<&Grant> = entries.iter().map(|entry| &entry.grant).collect();
+    let current = rows
+        .iter()
+        .filter(|row| row.state.is_live() || !recorded.contains(&row.grant))
+        .filter_map(|row| Bar::of_row(row, now))
+        .filter(|bar| bar.glyph != Glyph::Broken || since.is_none_or(|since| bar.to >= since));
+    let mut bars: Vec<_> = ended.chain(current).collect();
+
+    let resolutions: BTreeMap<_, _> = entries
+        .iter()
+        .filter(|entry| entry.why_resolved().is_some())
+        .map(|entry| (&entry.grant.key, entry.ended_at))
+        .collect();
+    for bar in &mut bars {
+        let resolved_at = resolutions.get(&bar.grant.key).copied().flatten();
+        bar.is_resolved = bar.glyph >= Glyph::Failed && resolved_at.is_some_and(|at| at >= bar.to);
+    }
+    bars
+}
+
+fn next_due(schedule: &ScheduleState, after: i64) -> i64 {
+    let after = StoreTime::from_unix_millis(after);
+    schedule.job.next_due(after).unix_millis()
+}
+
 /// Returns the median, the 95th percentile and the maximum, by nearest rank.
 pub(super) fn spread(times: impl Iterator<Item = Duration>) -> [Option<Duration>; 3] {
     let mut times: Vec<Duration> = times.collect();
     times.sort();
-    let index = |percent: usize| (times.len() * percent).div_ceil(100).max(1) - 1;
-    [50, 95, 100].map(|percent| times.get(index(percent)).copied())
+
+    [50, 95, 100].map(|percent| {
+        let rank = (times.len() * percent).div_ceil(100).max(1);
+        times.get(rank - 1).copied()
+    })
 }
 
 #[cfg(test)]

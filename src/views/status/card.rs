@@ -34,6 +34,7 @@ pub(crate) fn card(
     let facts = overview.facts(key);
     let diagnosis = overview.diagnoses.get(key);
     let mut card = Card::new(key, diagnosis, screen);
+
     let is_known =
         overview.keys().contains(key) || !overview.marks.is_empty() || overview.unread.is_some();
     if facts.rows.is_empty() {
@@ -50,6 +51,7 @@ pub(crate) fn card(
     for row in facts.rows {
         card.lock(row, overview);
     }
+
     card.queue(facts, overview.skips.get(key));
     card.runs(facts, overview.outputs.get(key));
     for mark in &overview.marks {
@@ -58,6 +60,7 @@ pub(crate) fn card(
     if let Some(unread) = &overview.unread {
         card.add("not shown", unread);
     }
+
     if let Some(diagnosis) = diagnosis {
         card.steps(diagnosis);
     } else if let Some(remedy) = way_to_free(facts) {
@@ -69,17 +72,20 @@ pub(crate) fn card(
 
 /// Returns each diagnosis with its steps, after a blank line.
 pub(crate) fn short_cards(overview: &Overview, screen: Option<Screen>) -> String {
-    let cards = overview.troubles().into_iter().map(|(key, diagnosis)| {
+    let mut text = String::new();
+    for (key, diagnosis) in overview.troubles() {
         let output = overview.output_for(key, diagnosis);
-        format!("\n{}", paragraph(key, diagnosis, output, screen))
-    });
-    cards.collect()
+        text += "\n";
+        text += &paragraph(key, diagnosis, output, screen);
+    }
+    text
 }
 
 /// Returns each diagnosis without its steps.
 pub(super) fn titles(overview: &Overview, screen: Option<Screen>) -> String {
-    let troubles = overview.troubles().into_iter();
-    troubles
+    overview
+        .troubles()
+        .into_iter()
         .map(|(key, diagnosis)| Card::new(key, Some(diagnosis), screen).text)
         .collect()
 }
@@ -122,6 +128,7 @@ pub(crate) fn paragraph_with(
             .saturating_mul(QUOTE_HEIGHT);
         card.text += &quoted(&shortened(&plain(line), room), INDENT, screen);
     }
+
     for (label, value) in facts {
         card.verbatim(label, value);
     }
@@ -138,8 +145,10 @@ struct Card {
 impl Card {
     /// Starts a card. A diagnosis becomes its title.
     fn new(key: &dyn Display, diagnosis: Option<&Diagnosis>, screen: Option<Screen>) -> Self {
-        let text = String::new();
-        let mut card = Self { text, screen };
+        let mut card = Self {
+            text: String::new(),
+            screen,
+        };
         if let Some(Diagnosis { kind, headline, .. }) = diagnosis {
             let name = format!("{key}: {kind}.");
             let (first, rest) = headline.split_at_checked(1).unwrap_or(("", headline));
@@ -151,7 +160,8 @@ impl Card {
     }
 
     fn line(&mut self, line: &str) {
-        self.text += &(wrapped(&plain(line), max_width(self.screen), INDENT).join("\n") + "\n");
+        let lines = wrapped(&plain(line), max_width(self.screen), INDENT);
+        self.text += &(lines.join("\n") + "\n");
     }
 
     /// Adds a value without wrapping it, so that it can be copied.
@@ -188,6 +198,7 @@ impl Card {
             SHARED => " (shared)".to_owned(),
             slots => format!(" (slot {} of {slots})", row.grant.slot + 1),
         };
+
         if !overview.diagnoses.contains_key(key) {
             self.line(&format!("{key}{slot}: {headline}"));
         } else if row.state.is_live()
@@ -198,6 +209,7 @@ impl Card {
         } else {
             self.add("lock", &format!("{headline}{slot}"));
         }
+
         if row.state.is_live() {
             let ago = rough(row.silent());
             let left = rough(row.remaining);
@@ -207,6 +219,7 @@ impl Card {
                 _ => self.add("alive", &format!("renewed {times}")),
             }
         }
+
         if !row.claimant.command.is_empty() {
             self.verbatim("command", &shown_command(&row.claimant.command));
         }
@@ -220,8 +233,12 @@ impl Card {
 
     /// Adds what the key remembers of `--once` or `--order`.
     fn mark(&mut self, mark: &Mark, now: HostTime) {
-        let when = mark.set_at.map(|at| moment_in_zone(at, now) + " ");
-        let run = format!("{}on {}", when.unwrap_or_default(), mark.setter.host);
+        let host = &mark.setter.host;
+        let run = match mark.set_at {
+            Some(at) => format!("{} on {host}", moment_in_zone(at, now)),
+            None => format!("on {host}"),
+        };
+
         match mark.kind {
             MarkKind::Done => self.add("--once", &format!("done {run}; it does not run again")),
             MarkKind::Started(number) => {
@@ -233,21 +250,24 @@ impl Card {
 
     /// Adds the waiters and the number of skipped attempts.
     fn queue(&mut self, facts: Facts<'_>, skipped: Option<&u64>) {
-        let first = facts.waiters.iter().take(3);
-        let names = first.map(|waiter| {
-            format!(
-                "{}@{} for {}",
-                waiter.user,
-                waiter.host,
-                rough(waiter.waiting)
-            )
-        });
-        let names = Vec::from_iter(names).join(", ");
+        const NAMED: usize = 3;
+
+        let names = facts
+            .waiters
+            .iter()
+            .take(NAMED)
+            .map(|waiter| {
+                let waiting = rough(waiter.waiting);
+                format!("{}@{} for {waiting}", waiter.user, waiter.host)
+            })
+            .collect::<Vec<_>>()
+            .join(", ");
         match facts.waiters.len() {
             0 => {}
-            1..=3 => self.add("waiting", &names),
-            count => self.add("waiting", &format!("{names} and {} more", count - 3)),
+            1..=NAMED => self.add("waiting", &names),
+            count => self.add("waiting", &format!("{names} and {} more", count - NAMED)),
         }
+
         match skipped {
             None | Some(0) => {}
             Some(1) => self.add("skipped", "1 attempt since the last grant"),
@@ -265,12 +285,12 @@ impl Card {
         if facts.has_failed() && output.is_none() {
             self.where_output_is(facts);
         }
+
         if let Some((at, by_whom)) = facts.resolution() {
-            self.add(
-                "resolved",
-                &format!("{} {by_whom}", moment_in_zone(at, facts.now)),
-            );
+            let when = moment_in_zone(at, facts.now);
+            self.add("resolved", &format!("{when} {by_whom}"));
         }
+
         if let Some(run) = facts.success() {
             let mut text = format!("{} on {}", moment_in_zone(run.at, facts.now), run.host);
             if let Some(took) = run.took {
@@ -278,6 +298,7 @@ impl Card {
             }
             self.add("last ok", &text);
         }
+
         if let Some(schedule) = facts.schedule {
             self.due_times(schedule, facts.now);
         }
@@ -296,6 +317,7 @@ impl Card {
         if let Some(reason) = reason(run).or_else(|| stop(&facts.past.details)) {
             self.add("", &reason);
         }
+
         let lines: Vec<_> = output.iter().flat_map(|text| text.lines()).collect();
         let earlier = lines.len().saturating_sub(LAST_LINES);
         if earlier > 0 {
@@ -310,13 +332,16 @@ impl Card {
     /// Says where to look for the cause of a failure whose output the store does not have.
     fn where_output_is(&mut self, facts: Facts<'_>) {
         const PLACES: &str = "look in cron's mail, the entry's redirection or the job's log";
-        let Some(run) = facts.past.last.as_ref().filter(|_| facts.past.failures > 0) else {
+
+        let run = match &facts.past.last {
+            Some(run) if facts.past.failures > 0 => run,
             // Only a history can keep output.
-            return self.add("output", &format!("{PLACES} on the host that ran it"));
+            _ => return self.add("output", &format!("{PLACES} on the host that ran it")),
         };
         if run.ending == Ending::NotStarted {
             return;
         }
+
         let host = &run.claimant.host;
         match file_for_errors(&shown_command(&run.claimant.command)).as_deref() {
             Some("/dev/null") => {
@@ -330,10 +355,11 @@ impl Card {
             }
             None => self.add("output", &format!("{PLACES} on {host}")),
         }
-        let mut options = facts.past.details.options.iter();
-        let has_option = options.any(|option| option == "--keep-output");
+
+        let options = &facts.past.details.options;
+        let keeps_output = options.iter().any(|option| option == "--keep-output");
         // A run that never ends its lease leaves no output, whatever its options are.
-        if !has_option && run.ending != Ending::Expired {
+        if !keeps_output && run.ending != Ending::Expired {
             self.add(
                 "",
                 "to see its last lines here, run the job with --keep-output",
@@ -352,10 +378,12 @@ impl Card {
             ),
         };
         self.add("due", &due);
+
         let coming = schedule.job.coming_due_time();
         if coming != schedule.job.due_at() || schedule.job.is_overdue() {
             self.add("next due", &moment_in_zone(coming, schedule.job.now));
         }
+
         if let Some(missed) = schedule.missed() {
             self.add("missed", &missed_times(missed, now));
         }
@@ -371,8 +399,10 @@ impl Card {
             let text = format!("{due_times}, by long runs; the last of them ended {ended}");
             self.add("covered", &text);
         }
+
         if let Some(absent) = schedule.advice().absent_favourite() {
-            let (host, since) = (&absent.host, moment_in_zone(absent.since, now));
+            let host = &absent.host;
+            let since = moment_in_zone(absent.since, now);
             let text = format!(
                 "{host} is preferred, but other hosts have run the job since {since}; is it down, or is that a typo?"
             );

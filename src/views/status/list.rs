@@ -26,43 +26,56 @@ pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) 
     let Some(terminal) = screen else {
         return piped(overview, all);
     };
+
     let mut sections = Sections::of(overview, all);
     let mut text = sections.summary(screen);
     // Each further line of the summary, and the footer's second line if something is unread.
     let reserved = FRAME + text.lines().count() - 1 + usize::from(overview.unread.is_some());
     let mut room = terminal.height.saturating_sub(reserved);
-    let height = |text: &str| -> usize {
-        let wrapped_height = |line| width(line).div_ceil(terminal.width).max(1);
-        without_colors(text).lines().map(wrapped_height).sum()
-    };
+
     // Diagnoses come with their steps if all of them fit, or else without, or else as a table.
     let with_steps = short_cards(overview, screen);
     let without_steps = format!("\n{}\n{WHAT_TO_DO}", titles(overview, screen));
-    let mut forms = [with_steps, without_steps].into_iter();
-    if let Some(diagnoses) = forms.find(|form| all || height(form) <= room) {
+    let fitting = [with_steps, without_steps]
+        .into_iter()
+        .find(|form| all || height(form, terminal) <= room);
+    if let Some(diagnoses) = fitting {
         text += &diagnoses;
-        room = room.saturating_sub(height(&diagnoses));
+        room = room.saturating_sub(height(&diagnoses, terminal));
         sections.troubles.clear();
     }
+
     let footer = if all {
         String::new()
     } else {
         sections.fold(room)
     };
-    let tables = sections.tables(screen).into_iter();
-    text.extend(tables.map(|(_, line)| line + "\n"));
+    for (_, line) in sections.tables(screen) {
+        text += &(line + "\n");
+    }
     if !footer.is_empty() {
         text += &format!("\n{footer}");
     }
     text
 }
 
+/// Returns how many lines a text fills once the terminal has wrapped it.
+fn height(text: &str, terminal: Screen) -> usize {
+    without_colors(text)
+        .lines()
+        .map(|line| width(line).div_ceil(terminal.width).max(1))
+        .sum()
+}
+
 /// Returns the complete list, with one line for each key in trouble.
 pub(crate) fn lines(overview: &Overview, screen: Option<Screen>) -> Vec<KeyedLine> {
     let sections = Sections::of(overview, false);
-    let summary = sections.summary(screen);
-    let summary = summary.lines().map(|line| (None, line.to_owned()));
-    summary.chain(sections.tables(screen)).collect()
+    sections
+        .summary(screen)
+        .lines()
+        .map(|line| (None, line.to_owned()))
+        .chain(sections.tables(screen))
+        .collect()
 }
 
 fn piped(overview: &Overview, all: bool) -> String {
@@ -72,12 +85,18 @@ fn piped(overview: &Overview, all: bool) -> String {
     } else {
         locks::table(&locks, overview, None)
     };
-    let mut text = match (locks::counts(&locks), trouble_summary(overview)) {
-        _ if locks.is_empty() => format!("{}\n", nothing(overview)),
-        (counts, _) if counts.is_empty() => table,
-        (counts, None) => format!("{counts}.\n{table}"),
-        (counts, Some(trouble)) => format!("{counts}. {trouble}.\n{table}"),
+
+    let counts = locks::counts(&locks);
+    let mut text = if locks.is_empty() {
+        format!("{}\n", nothing(overview))
+    } else if counts.is_empty() {
+        table
+    } else if let Some(trouble) = trouble_summary(overview) {
+        format!("{counts}. {trouble}.\n{table}")
+    } else {
+        format!("{counts}.\n{table}")
     };
+
     let former: Vec<_> = former_keys(overview).collect();
     if all && !former.is_empty() {
         text += &format!("\n{}", idle_table(&former, overview, None));
@@ -86,8 +105,11 @@ fn piped(overview: &Overview, all: bool) -> String {
         let waiters = Vec::from_iter(&overview.waiters_of_host);
         text += &format!("\n{}", waiter_table(&waiters, None));
     }
+
     text += &short_cards(overview, None);
-    text.extend(not_shown(overview).map(|line| line + "\n"));
+    if let Some(line) = not_shown(overview) {
+        text += &(line + "\n");
+    }
     text
 }
 
@@ -118,7 +140,8 @@ fn trouble_summary(overview: &Overview) -> Option<String> {
 }
 
 fn not_shown(overview: &Overview) -> Option<String> {
-    Some(plain(&format!("not shown: {}", overview.unread.as_ref()?)))
+    let unread = overview.unread.as_ref()?;
+    Some(plain(&format!("not shown: {unread}")))
 }
 
 /// The keys on a screen, from top to bottom.
@@ -135,61 +158,79 @@ impl<'a> Sections<'a> {
     /// With `all`, the locks of keys in trouble are listed as well as their diagnoses. And every
     /// scheduled key is among the idle ones, whose table has the next due time.
     fn of(overview: &'a Overview, all: bool) -> Self {
-        let lines = locks::of(overview).into_iter();
-        let (idle, mut busy): (Vec<_>, Vec<_>) = lines.partition(|line| line.schedule.is_some());
+        let (scheduled, mut busy): (Vec<_>, Vec<_>) = locks::of(overview)
+            .into_iter()
+            .partition(|line| line.schedule.is_some());
         busy.retain(|line| all || !line.is_in_trouble);
-        let scheduled = if all {
+
+        let mut idle = if all {
             Vec::from_iter(overview.schedules.iter().map(|state| state.job.key()))
         } else {
-            let well = idle.iter().filter(|line| !line.is_in_trouble);
-            well.map(|line| line.key).collect()
+            scheduled
+                .iter()
+                .filter(|line| !line.is_in_trouble)
+                .map(|line| line.key)
+                .collect()
         };
-        let is_retired = |key: &Key| overview.facts(key).past.is_retired();
+        for key in former_keys(overview) {
+            if all || !overview.facts(key).past.is_retired() {
+                idle.push(key);
+            }
+        }
+
         Self {
             overview,
             troubles: overview.troubles(),
             busy,
             waiters: overview.waiters_of_host.iter().collect(),
-            idle: scheduled
-                .into_iter()
-                .chain(former_keys(overview).filter(|key| all || !is_retired(key)))
-                .collect(),
+            idle,
         }
     }
 
     fn summary(&self, screen: Option<Screen>) -> String {
-        let overview = self.overview;
-        let most = max_width(screen);
-        let kinds = DiagnosisKind::ALL.into_iter().filter_map(|kind| {
-            let count = overview.count(kind);
-            (count > 0).then(|| format!("{count} {kind}"))
-        });
-        let verdict = match (trouble_summary(overview), overview.schedules.len()) {
-            (Some(total), _) => Some(format!("{total}: {}.", Vec::from_iter(kinds).join(", "))),
-            (None, 0) if self.busy.is_empty() && self.waiters.is_empty() => {
-                Some(nothing(overview).to_owned())
-            }
-            (None, 0) => None,
-            (None, _) => Some(self.good_news()),
-        };
+        let mut sentences = Vec::new();
+        if let Some(verdict) = self.verdict() {
+            sentences.push(verdict);
+        }
         let counts = locks::counts(&self.busy);
-        let mut sentences = Vec::from_iter(verdict);
         if self.troubles.is_empty() && !counts.is_empty() {
             sentences.push(counts + ".");
         }
         if !self.waiters.is_empty() {
             sentences.push(format!("{} waiting.", self.waiters.len()));
         }
-        let mut lines = wrapped(&sentences.join(" "), most, 0);
-        if self.troubles.is_empty() && !overview.schedules.is_empty() {
-            lines = Vec::from_iter(lines.iter().map(|line| Tone::Good.paint(line, screen)));
+
+        let mut lines = wrapped(&sentences.join(" "), max_width(screen), 0);
+        if self.troubles.is_empty() && !self.overview.schedules.is_empty() {
+            for line in &mut lines {
+                *line = Tone::Good.paint(line, screen);
+            }
         }
-        lines.extend(
-            not_shown(overview)
-                .iter()
-                .flat_map(|line| wrapped(line, most, 2)),
-        );
+
+        if let Some(line) = not_shown(self.overview) {
+            lines.extend(wrapped(&line, max_width(screen), 2));
+        }
         lines.join("\n") + "\n"
+    }
+
+    /// Returns the beginning of the summary, such as `1 job needs attention: 1 FAILING.`
+    fn verdict(&self) -> Option<String> {
+        if let Some(total) = trouble_summary(self.overview) {
+            let mut kinds = Vec::new();
+            for kind in DiagnosisKind::ALL {
+                let count = self.overview.count(kind);
+                if count > 0 {
+                    kinds.push(format!("{count} {kind}"));
+                }
+            }
+            Some(format!("{total}: {}.", kinds.join(", ")))
+        } else if !self.overview.schedules.is_empty() {
+            Some(self.good_news())
+        } else if self.busy.is_empty() && self.waiters.is_empty() {
+            Some(nothing(self.overview).to_owned())
+        } else {
+            None
+        }
     }
 
     /// Returns the verdict on scheduled jobs of which none is in trouble.
@@ -197,20 +238,23 @@ impl<'a> Sections<'a> {
         let schedules = &self.overview.schedules;
         let new = schedules
             .iter()
-            .filter(|it| self.is_new(it.job.key()))
+            .filter(|schedule| self.is_new(schedule.job.key()))
             .count();
-        let on_time = match schedules.len() - new {
-            0 => None,
-            1 => Some("1 job is on time.".to_owned()),
-            count if new == 0 => Some(format!("All {count} jobs are on time.")),
-            count => Some(format!("{count} jobs are on time.")),
-        };
-        let waiting = match new {
-            0 => None,
-            1 => Some("1 job has not run yet.".to_owned()),
-            count => Some(format!("{count} jobs have not run yet.")),
-        };
-        Vec::from_iter(on_time.into_iter().chain(waiting)).join(" ")
+        let on_time = schedules.len() - new;
+
+        let mut sentences = Vec::new();
+        match on_time {
+            0 => {}
+            1 => sentences.push("1 job is on time.".to_owned()),
+            _ if new == 0 => sentences.push(format!("All {on_time} jobs are on time.")),
+            _ => sentences.push(format!("{on_time} jobs are on time.")),
+        }
+        match new {
+            0 => {}
+            1 => sentences.push("1 job has not run yet.".to_owned()),
+            _ => sentences.push(format!("{new} jobs have not run yet.")),
+        }
+        sentences.join(" ")
     }
 
     /// Returns whether a job is only declared, and has never run.
@@ -221,27 +265,22 @@ impl<'a> Sections<'a> {
 
     /// Keeps what fits into `room` lines, and returns a footer that counts the rest.
     fn fold(&mut self, mut room: usize) -> String {
-        fn keep<T>(items: &mut Vec<T>, room: &mut usize) -> Vec<T> {
-            let rest = items.split_off(room.saturating_sub(HEAD).min(items.len()));
-            if !items.is_empty() {
-                *room -= items.len() + HEAD;
-            }
-            rest
-        }
         let mut text = String::new();
         if !self.troubles.is_empty() {
-            let more = keep(&mut self.troubles, &mut room).len();
+            let more = cut_to_fit(&mut self.troubles, &mut room).len();
             if more > 0 {
                 text += &format!("{more} more in trouble. ");
             }
             text += WHAT_TO_DO;
         }
-        let busy = keep(&mut self.busy, &mut room);
-        let waiters = keep(&mut self.waiters, &mut room);
+
+        let busy = cut_to_fit(&mut self.busy, &mut room);
+        let waiters = cut_to_fit(&mut self.waiters, &mut room);
         if !self.overview.diagnoses.is_empty() {
             room = 0;
         }
-        let idle = keep(&mut self.idle, &mut room);
+        let idle = cut_to_fit(&mut self.idle, &mut room);
+
         let mut rest = Vec::new();
         if !busy.is_empty() {
             rest.push(locks::counts(&busy));
@@ -251,20 +290,24 @@ impl<'a> Sections<'a> {
         }
         if !idle.is_empty() {
             rest.push(format!("{} idle", idle.len()));
-            if idle
+            let all_on_time = idle
                 .iter()
-                .all(|key| self.overview.schedule_of(key).is_some() && !self.is_new(key))
-            {
+                .all(|key| self.overview.schedule_of(key).is_some() && !self.is_new(key));
+            if all_on_time {
                 rest.push("all on time".to_owned());
             }
         }
         if self.overview.omits_old_keys {
             rest.push("older keys".to_owned());
         }
-        match (rest.join(", "), self.overview.is_filtered) {
-            (rest, _) if rest.is_empty() => text,
-            (rest, true) => format!("{text}Also {rest}: add --all\n"),
-            (rest, false) => format!("{text}Also {rest}: dblock status --all\n"),
+
+        let rest = rest.join(", ");
+        if rest.is_empty() {
+            text
+        } else if self.overview.is_filtered {
+            format!("{text}Also {rest}: add --all\n")
+        } else {
+            format!("{text}Also {rest}: dblock status --all\n")
         }
     }
 
@@ -278,14 +321,31 @@ impl<'a> Sections<'a> {
             (&awaited, waiter_table(&self.waiters, screen)),
             (&self.idle, idle_table(&self.idle, self.overview, screen)),
         ];
+
         let mut lines = Vec::new();
         for (keys, table) in tables.iter().filter(|(keys, _)| !keys.is_empty()) {
-            let keys = keys.iter().map(|&key| Some(key.clone()));
-            let texts = [""].into_iter().chain(table.lines()).map(str::to_owned);
-            lines.extend(std::iter::repeat_n(None, HEAD).chain(keys).zip(texts));
+            let mut rows = table.lines();
+            lines.push((None, String::new()));
+            if let Some(header) = rows.next() {
+                lines.push((None, header.to_owned()));
+            }
+            for (&key, row) in keys.iter().zip(rows) {
+                lines.push((Some(key.clone()), row.to_owned()));
+            }
         }
         lines
     }
+}
+
+/// Keeps the rows of a table that fit into `room`, and subtracts the table's height from it.
+/// Returns the rows that were cut off.
+fn cut_to_fit<T>(rows: &mut Vec<T>, room: &mut usize) -> Vec<T> {
+    let fitting = room.saturating_sub(HEAD).min(rows.len());
+    let rest = rows.split_off(fitting);
+    if !rows.is_empty() {
+        *room -= rows.len() + HEAD;
+    }
+    rest
 }
 
 fn trouble_table(troubles: &[(&Key, &Diagnosis)], screen: Option<Screen>) -> String {
@@ -337,6 +397,7 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
         column("NEXT DUE", WHOLE, 0),
         column("LAST RUN", WHOLE, 2),
     ];
+
     let rows = keys.iter().map(|key| {
         let facts = overview.facts(key);
         let run = facts.success();
@@ -345,8 +406,10 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
         let last_ok = match &run {
             Some(run) => Some(moment(run.at, overview.now)),
             // In a pipe, the columns are for programs.
-            None => screen.and(facts.schedule).map(|_| "never".to_owned()),
+            None if screen.is_some() && facts.schedule.is_some() => Some("never".to_owned()),
+            None => None,
         };
+
         let cells = [
             Some(key.to_string()),
             last_ok,

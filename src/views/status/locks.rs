@@ -44,6 +44,7 @@ pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
         schedule,
         is_in_trouble: overview.diagnoses.contains_key(key),
     };
+
     let mut lines = Vec::new();
     for key in overview.keys() {
         // While a key has a lease, that matters more than its schedule.
@@ -52,6 +53,7 @@ pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
         } else {
             None
         };
+
         let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in overview.rows_of(key) {
             if row.state != State::Done || schedule.is_none() {
@@ -62,28 +64,33 @@ pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
             rows.sort_by_key(|row| Reverse(row.held));
             lines.push(new(key, state, rows, None));
         }
+
         if let Some(schedule) = schedule {
             lines.push(new(key, idle_state(schedule), vec![], Some(schedule)));
         }
     }
-    lines.extend(
-        overview
-            .free
-            .iter()
-            .map(|key| new(key, "free", vec![], None)),
-    );
+    for key in &overview.free {
+        lines.push(new(key, "free", vec![], None));
+    }
+
     lines.sort_by_key(|line| !line.is_in_trouble);
     lines
 }
 
 /// Returns the number of locks in each state: `2 held, 1 idle`.
 pub(super) fn counts(lines: &[LockLine<'_>]) -> String {
-    let counts = STATES.into_iter().filter_map(|state| {
-        let own = lines.iter().filter(|line| line.state == state);
-        let count: usize = own.map(|line| line.rows.len().max(1)).sum();
-        (count > 0).then(|| format!("{count} {state}"))
-    });
-    counts.collect::<Vec<_>>().join(", ")
+    let mut counts = Vec::new();
+    for state in STATES {
+        let count: usize = lines
+            .iter()
+            .filter(|line| line.state == state)
+            .map(|line| line.rows.len().max(1))
+            .sum();
+        if count > 0 {
+            counts.push(format!("{count} {state}"));
+        }
+    }
+    counts.join(", ")
 }
 
 pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<Screen>) -> String {
@@ -97,15 +104,10 @@ pub(super) fn table_with_due_times(lines: &[LockLine<'_>], overview: &Overview) 
     let mut columns = columns();
     let full_length = columns.len();
     columns.push(column("NEXT DUE", WHOLE, 0));
+
     let rows = lines.iter().map(|line| {
         let (mut cells, tone) = row(line, overview);
-        // A blocked job has a line for its schedule as well.
-        let is_line_of_job = line.schedule.is_some() || !overview.is_idle(line.key);
-        let next = overview
-            .facts(line.key)
-            .next_due()
-            .filter(|_| is_line_of_job);
-        let next = next.map(|at| moment_in_zone(at, overview.now));
+        let next = next_due(line, overview);
         if cells.len() == full_length {
             cells.push(next.unwrap_or_default());
         } else if let (Some(next), Some(rest_of_line)) = (next, cells.last_mut()) {
@@ -114,6 +116,15 @@ pub(super) fn table_with_due_times(lines: &[LockLine<'_>], overview: &Overview) 
         (cells, tone)
     });
     table::table(&columns, rows, None)
+}
+
+fn next_due(line: &LockLine<'_>, overview: &Overview) -> Option<String> {
+    // A blocked job has two lines. The due time goes on that of its schedule, not of its block.
+    if line.schedule.is_none() && overview.is_idle(line.key) {
+        return None;
+    }
+    let at = overview.facts(line.key).next_due()?;
+    Some(moment_in_zone(at, overview.now))
 }
 
 fn columns() -> Vec<TableColumn> {
@@ -144,11 +155,10 @@ fn row(line: &LockLine<'_>, overview: &Overview) -> (Vec<String>, Tone) {
         SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
         slots => format!("{} {}/{slots}", line.key, line.rows.len()),
     };
-    let cells = [mark.to_owned(), name, line.state.to_owned()];
-    (
-        cells.into_iter().chain(details(line, overview)).collect(),
-        tone,
-    )
+
+    let mut cells = vec![mark.to_owned(), name, line.state.to_owned()];
+    cells.extend(details(line, overview));
+    (cells, tone)
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.
@@ -159,6 +169,7 @@ pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
         let at = moment_in_zone(resolution.at, now);
         return format!("resolved {at}, due {every}");
     }
+
     match schedule.job.last_host() {
         Some(host) => format!("last ok {at} on {host}, due {every}"),
         None => format!("no success since {at}, due {every}"),
@@ -174,6 +185,7 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     let [row, others @ ..] = &line.rows[..] else {
         return vec![String::new()];
     };
+
     let who = at_host(&row.claimant);
     let note = row.claimant.note.clone();
     let until = |why| vec![format!("until {}, {why}", end_of(row, overview.now))];
@@ -186,21 +198,40 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
         _ if row.kind == Kind::Acquire => "manual".to_owned(),
         _ => format!("{} ago", rough(silence.unwrap_or_default())),
     };
+
     let holders = match others.len() {
         0 => who,
         more => format!("{who} +{more}"),
     };
     let facts = overview.facts(line.key);
-    let count = |count: u64| (count > 0).then(|| count.to_string());
-    let optional = [
-        count(facts.waiters.len() as u64),
-        overview.skips.get(line.key).copied().and_then(count),
-        facts.usual().map(rough),
-        (row.kind == Kind::Run).then(|| shown_command(&row.claimant.command)),
-        // A revocation matters more than the holder's note.
-        row.revocation.as_ref().map(ToString::to_string).or(note),
-    ];
-    let mut cells = vec![rough(row.held), alive, holders];
-    cells.extend(optional.map(Option::unwrap_or_default));
-    cells
+    let waiting = blank_if_zero(facts.waiters.len() as u64);
+    let skipped = blank_if_zero(overview.skips.get(line.key).copied().unwrap_or(0));
+    let usual = facts.usual().map(rough).unwrap_or_default();
+    let command = match row.kind {
+        Kind::Run => shown_command(&row.claimant.command),
+        Kind::Acquire | Kind::Block => String::new(),
+    };
+    // A revocation matters more than the holder's note.
+    let remark = match &row.revocation {
+        Some(revocation) => revocation.to_string(),
+        None => note.unwrap_or_default(),
+    };
+
+    vec![
+        rough(row.held),
+        alive,
+        holders,
+        waiting,
+        skipped,
+        usual,
+        command,
+        remark,
+    ]
+}
+
+fn blank_if_zero(count: u64) -> String {
+    match count {
+        0 => String::new(),
+        _ => count.to_string(),
+    }
 }

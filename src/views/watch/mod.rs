@@ -63,7 +63,9 @@ impl WatchView {
         match snapshot {
             Ok(WatchContent::List(lines)) => self.list.update(lines, at),
             Ok(WatchContent::Card(key, text)) => {
-                if let Some(card) = self.card.as_mut().filter(|card| card.key == key) {
+                if let Some(card) = &mut self.card
+                    && card.key == key
+                {
                     card.text = text;
                     card.read_at = Some(at);
                 }
@@ -109,6 +111,7 @@ impl WatchView {
         let warnings = self.warnings(screen, now);
         let room = screen.height.saturating_sub(warnings.len() + 1).max(1);
         self.page = room.saturating_sub(PINNED).max(1);
+
         let (mut lines, below) = match &mut self.card {
             Some(card) => card.window(room, screen.width),
             None => self.list.window(room, screen.width),
@@ -117,12 +120,15 @@ impl WatchView {
         lines.extend(warnings);
         lines.push(self.footer(below, screen));
         lines.truncate(screen.height);
+
         // A line may have been laid out for a wider terminal.
-        let clipped = |line: String| match without_colors(&line) {
-            bare if width(&bare) > screen.width => shortened(&bare, screen.width),
-            _ => line,
-        };
-        lines.into_iter().map(clipped).collect()
+        for line in &mut lines {
+            let bare = without_colors(line);
+            if width(&bare) > screen.width {
+                *line = shortened(&bare, screen.width);
+            }
+        }
+        lines
     }
 
     /// Returns why the screen is out of date, and by how much.
@@ -131,9 +137,13 @@ impl WatchView {
             Some(card) => ("page", card.read_at),
             None => ("list", self.list.read_at),
         };
-        let wrap = |fault| wrapped(fault, screen.width, 0);
-        let mut lines = self.fault.as_deref().map(wrap).unwrap_or_default();
+
+        let mut lines = match &self.fault {
+            Some(fault) => wrapped(fault, screen.width, 0),
+            None => Vec::new(),
+        };
         lines.truncate(screen.height / 4);
+
         match read_at.map(|at| now - at) {
             None => lines.push("Waiting for the store".to_owned()),
             Some(age) if age >= STALE => {
@@ -158,6 +168,7 @@ impl WatchView {
         if below > 0 {
             left += &format!("{below} more below  ");
         }
+
         let padding = " ".repeat(screen.width.saturating_sub(width(&left) + width(keys)));
         left + &padding + &Tone::Faint.paint(keys, Some(screen))
     }
@@ -184,28 +195,40 @@ pub(crate) fn changes(before: &[String], after: &[String]) -> String {
     for lines in after.chunk_by(|_, next| next.starts_with(CONTINUED)) {
         rows = rows.end..rows.end + lines.len();
         if before.get(rows.clone()) != Some(lines) {
-            let erase = |row| format!("\x1b[{}H\x1b[K", row + 1);
-            text.extend(rows.clone().rev().map(erase));
+            for row in rows.clone().rev() {
+                text += &erase_row(row);
+            }
             text += &lines.concat();
         }
     }
     text
 }
 
+/// Returns the output that moves the cursor to a row, counted from 0, and erases it.
+fn erase_row(row: usize) -> String {
+    format!("\x1b[{}H\x1b[K", row + 1)
+}
+
 /// Returns the output that replaces the whole screen with a text (ECMA-48: CUP, EL, ED).
 pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
-    let lines = text.lines().take(screen.height - 1);
-    let lines: String = lines.map(|line| format!("{line}\x1b[K\n")).collect();
+    let lines: String = text
+        .lines()
+        .take(screen.height - 1)
+        .map(|line| format!("{line}\x1b[K\n"))
+        .collect();
     format!("\x1b[H{lines}\x1b[J")
 }
 
 /// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
 /// with a newline in it would run half of the command.
 fn folded(line: &str, columns: usize) -> Vec<String> {
-    let is_command = |text: &str| text.starts_with("dblock ") || text.starts_with("cd ");
-    if !line.get(INDENT..).is_some_and(is_command) {
+    let is_command = line
+        .get(INDENT..)
+        .is_some_and(|value| value.starts_with("dblock ") || value.starts_with("cd "));
+    if !is_command {
         return wrapped(line, columns, INDENT);
     }
+
     let mut lines = Vec::new();
     let mut last = String::new();
     let mut used = 0;
@@ -238,7 +261,9 @@ struct List {
 
 impl List {
     fn key(&self, row: usize) -> Option<&Key> {
-        self.shown[*self.rows.get(row)?].0.as_ref()
+        let place = *self.rows.get(row)?;
+        let (key, _) = &self.shown[place];
+        key.as_ref()
     }
 
     fn select(&mut self, row: usize) {
@@ -254,11 +279,14 @@ impl List {
         } else {
             None
         };
+
         self.lines = lines;
         self.read_at = Some(at);
         self.apply_filter();
-        let same = (0..self.rows.len()).filter(|row| self.key(*row) == key.as_ref());
-        let nearest = same.min_by_key(|row| row.abs_diff(before));
+
+        let nearest = (0..self.rows.len())
+            .filter(|row| self.key(*row) == key.as_ref())
+            .min_by_key(|row| row.abs_diff(before));
         self.select(nearest.unwrap_or(before));
     }
 
@@ -272,19 +300,29 @@ impl List {
     fn apply_filter(&mut self) {
         let filter = self.filter.to_lowercase();
         let matches = |key: &Key| key.as_str().to_lowercase().contains(&filter);
-        let is_match = |line: &KeyedLine| line.0.as_ref().is_some_and(matches);
-        let same_table = |line: &KeyedLine, next: &KeyedLine| line.0.is_none() || next.0.is_some();
+        // A new table begins where a line without a key follows one with a key.
+        let tables = self
+            .lines
+            .chunk_by(|(key, _), (next_key, _)| key.is_none() || next_key.is_some());
+
         self.shown.clear();
         self.rows.clear();
-        for (number, table) in self.lines.chunk_by(same_table).enumerate() {
-            let stays = table.iter().any(is_match) || table.iter().all(|line| line.0.is_none());
+        for (number, table) in tables.enumerate() {
+            let has_keys = table.iter().any(|(key, _)| key.is_some());
+            let has_match = table
+                .iter()
+                .any(|(key, _)| key.as_ref().is_some_and(matches));
+            let keeps_header = has_match || !has_keys;
+
             for (place, line) in table.iter().enumerate() {
                 let is_summary = number == 0 && place == 0;
-                if line.0.as_ref().map_or(stays || is_summary, matches) {
-                    if line.0.is_some() {
+                match line {
+                    (Some(key), _) if matches(key) => {
                         self.rows.push(self.shown.len());
+                        self.shown.push(line.clone());
                     }
-                    self.shown.push(line.clone());
+                    (None, _) if keeps_header || is_summary => self.shown.push(line.clone()),
+                    _ => {}
                 }
             }
         }
@@ -294,35 +332,46 @@ impl List {
     fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
         let selected = self.rows.get(self.selected).copied();
         let pinned = if room > PINNED { PINNED } else { 0 };
-        let last_top = self.shown.len().saturating_sub(room);
-        let top = match self.selected {
-            0 => 0,
-            row if row + 1 == self.rows.len() => last_top,
-            _ => self.top.min(last_top),
-        };
-        let place = selected.unwrap_or(0);
-        let first_top = (place + 1).saturating_sub(room);
-        self.top = top.clamp(first_top, place.saturating_sub(pinned));
+        self.scroll_to(selected.unwrap_or(0), room, pinned);
+
         let end = self.shown.len().min(self.top + room);
         let mut places: Vec<usize> = (self.top..end).collect();
         if self.top > 0 && pinned > 0 {
+            // The summary and the nearest header cover the first two lines.
             let header = (1..=places[1]).rfind(|place| self.shown[*place].0.is_none());
             places[0] = 0;
             places[1] = header.unwrap_or(places[1]);
         }
-        let text = |place: usize| {
+
+        let mut lines = Vec::new();
+        for place in places {
+            let (_, text) = &self.shown[place];
             if Some(place) == selected {
-                highlighted(&self.shown[place].1, columns)
+                lines.push(highlighted(text, columns));
             } else {
-                self.shown[place].1.clone()
+                lines.push(text.clone());
             }
-        };
-        let mut lines: Vec<String> = places.into_iter().map(text).collect();
+        }
         if selected.is_none() && !self.filter.is_empty() {
             lines.push(format!("No key contains \"{}\".", plain(&self.filter)));
         }
-        let below = self.rows.iter().filter(|place| **place >= end);
-        (lines, below.count())
+
+        let below = self.rows.iter().filter(|place| **place >= end).count();
+        (lines, below)
+    }
+
+    /// Moves `top` so that the selected line, `shown[place]`, is visible below the pinned lines.
+    fn scroll_to(&mut self, place: usize, room: usize, pinned: usize) {
+        let last_top = self.shown.len().saturating_sub(room);
+        let preferred_top = match self.selected {
+            0 => 0,
+            row if row + 1 == self.rows.len() => last_top,
+            _ => self.top.min(last_top),
+        };
+
+        let min_top = (place + 1).saturating_sub(room);
+        let max_top = place.saturating_sub(pinned);
+        self.top = preferred_top.clamp(min_top, max_top);
     }
 }
 
@@ -353,12 +402,16 @@ impl OpenCard {
 
     /// Returns the visible lines, and the number of lines below.
     fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
-        let lines = self.text.lines().flat_map(|line| folded(line, columns));
-        let lines: Vec<String> = lines.collect();
+        let lines: Vec<String> = self
+            .text
+            .lines()
+            .flat_map(|line| folded(line, columns))
+            .collect();
         let hidden = lines.len().saturating_sub(room);
         self.top = self.top.min(hidden);
-        let visible = lines.into_iter().skip(self.top).take(room);
-        (visible.collect(), hidden - self.top)
+
+        let visible = lines.into_iter().skip(self.top).take(room).collect();
+        (visible, hidden - self.top)
     }
 }
 
