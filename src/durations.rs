@@ -11,8 +11,12 @@ pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 pub fn duration(text: &str) -> Result<Duration, String> {
     // Case matters only for M.
     let lowercase = text.to_ascii_lowercase();
-    let text = if has_months(text) { text } else { &lowercase };
-    let text = text.trim();
+    let text = if has_months(text) {
+        text.trim()
+    } else {
+        lowercase.trim()
+    };
+
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit_in_seconds = match &text[number.len()..] {
         "" | "s" => Some(1.0),
@@ -21,6 +25,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         "d" => Some(86_400.0),
         _ => None,
     };
+
     let is_one_number = number.chars().all(|c| c.is_ascii_digit() || c == '.');
     let length = match (unit_in_seconds, number.parse::<f64>()) {
         (Some(unit), Ok(number)) if is_one_number => {
@@ -35,12 +40,21 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 /// Adds up terms such as `1m 30s`. humantime panics on some sums that overflow, so it gets one
 /// term at a time.
 fn sum_of_terms(text: &str) -> Option<Duration> {
-    let ends_term =
-        |byte: &u8, next: &u8| byte.is_ascii_alphabetic() && !next.is_ascii_alphabetic();
-    text.as_bytes()
-        .chunk_by(|byte, next| !ends_term(byte, next))
-        .map(|term| humantime::parse_duration(str::from_utf8(term).ok()?).ok())
-        .reduce(|sum, term| sum?.checked_add(term?))?
+    if text.is_empty() {
+        return None;
+    }
+
+    let terms = text.as_bytes().chunk_by(|byte, next| {
+        let ends_term = byte.is_ascii_alphabetic() && !next.is_ascii_alphabetic();
+        !ends_term
+    });
+
+    let mut sum = Duration::ZERO;
+    for term in terms {
+        let length = humantime::parse_duration(str::from_utf8(term).ok()?).ok()?;
+        sum = sum.checked_add(length)?;
+    }
+    Some(sum)
 }
 
 /// Parses a duration as [`duration`] does, and refuses zero.
@@ -63,21 +77,26 @@ pub(crate) fn retention(text: &str) -> Result<Duration, String> {
 /// Returns whether a retention is a bare number that does not look like seconds, as whole
 /// hours and anything from a day on do. Someone who writes `90` probably means days.
 pub(crate) fn lacks_unit(text: &str) -> bool {
-    let number = text.trim().parse::<f64>();
-    number.is_ok_and(|number| number < 86_400.0 && number % 3600.0 != 0.0)
+    text.trim()
+        .parse::<f64>()
+        .is_ok_and(|number| number < 86_400.0 && number % 3600.0 != 0.0)
 }
 
 /// Returns advice if the text is a duration with the unit `M`, which is easy to take for minutes.
 /// The advice begins with the text.
 pub(crate) fn advice_on_months(text: &str) -> Option<String> {
     let text = text.trim();
-    (has_months(text) && duration(text).is_ok())
-        .then(|| format!("{text} counts in months: write m for minutes, or mo for months"))
+    if !has_months(text) || duration(text).is_err() {
+        return None;
+    }
+    Some(format!(
+        "{text} counts in months: write m for minutes, or mo for months"
+    ))
 }
 
 fn has_months(text: &str) -> bool {
-    let mut units = text.split(|c: char| !c.is_alphabetic());
-    units.any(|unit| unit == "M")
+    text.split(|c: char| !c.is_alphabetic())
+        .any(|unit| unit == "M")
 }
 
 #[cfg(test)]

@@ -14,6 +14,14 @@ struct Intent {
     task: Option<&'static str>,
 }
 
+impl Intent {
+    fn has_word(&self, word: &str) -> bool {
+        self.words
+            .split(' ')
+            .any(|known| known.eq_ignore_ascii_case(word))
+    }
+}
+
 const INTENTS: &[Intent] = &[
     Intent {
         words: "unlock free steal force break",
@@ -107,11 +115,7 @@ const HARMLESS: &str = "status history metrics check doctor config show completi
 
 /// Returns the answer to a word that is no command.
 fn answer_to(word: &str) -> Option<String> {
-    let has_word = |intent: &&Intent| {
-        let mut words = intent.words.split(' ');
-        words.any(|known| known.eq_ignore_ascii_case(word))
-    };
-    let Intent { answer, task, .. } = INTENTS.iter().find(has_word)?;
+    let Intent { answer, task, .. } = INTENTS.iter().find(|intent| intent.has_word(word))?;
     Some(match task {
         Some(task) => format!("{answer}; docs/tasks.md has more under \"{task}\""),
         None => (*answer).to_owned(),
@@ -130,22 +134,17 @@ pub(crate) fn may_be_suggested(command: &str, word: &str) -> bool {
 /// the subcommand, if one was given.
 #[must_use]
 pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
-    let text = |kind| match error.get(kind) {
-        Some(ContextValue::String(text)) => text.as_str(),
-        _ => "",
-    };
-    let lacks = |name: &str| match error.get(ContextKind::InvalidArg) {
-        Some(ContextValue::Strings(names)) => names.iter().any(|missing| missing.starts_with(name)),
-        _ => false,
-    };
-    let argument = text(ContextKind::InvalidArg);
-    let value = text(ContextKind::InvalidValue);
+    let argument = context(error, ContextKind::InvalidArg);
+    let value = context(error, ContextKind::InvalidValue);
     let takes_duration = DURATION_NAMES
         .iter()
         .any(|name| argument.contains(&format!("<{name}>")));
+
     let advice = match (error.kind(), command) {
         (ErrorKind::InvalidSubcommand, "config") => "'config show' prints the settings".to_owned(),
-        (ErrorKind::InvalidSubcommand, _) => answer_to(text(ContextKind::InvalidSubcommand))?,
+        (ErrorKind::InvalidSubcommand, _) => {
+            answer_to(context(error, ContextKind::InvalidSubcommand))?
+        }
         (ErrorKind::ValueValidation, _)
             if argument.starts_with("--wait")
                 && !value.starts_with(|c: char| c.is_ascii_digit()) =>
@@ -165,18 +164,34 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()
         }
-        (ErrorKind::MissingRequiredArgument, "run") if lacks("--key") => {
+        (ErrorKind::MissingRequiredArgument, "run") if lacks(error, "--key") => {
             "the key goes after --key: dblock run --key KEY -- COMMAND".to_owned()
         }
-        (ErrorKind::MissingRequiredArgument, "check") if lacks("--owner") => {
+        (ErrorKind::MissingRequiredArgument, "check") if lacks(error, "--owner") => {
             "'dblock status KEY' shows who holds a key".to_owned()
         }
-        (ErrorKind::MissingRequiredArgument, "release" | "renew") if lacks("--owner") => {
+        (ErrorKind::MissingRequiredArgument, "release" | "renew") if lacks(error, "--owner") => {
             "'dblock acquire' prints it; 'dblock force-release KEY' does not need it".to_owned()
         }
         _ => return None,
     };
     Some(advice)
+}
+
+/// Returns a detail of an error, such as the refused value, or an empty text.
+fn context(error: &clap::Error, kind: ContextKind) -> &str {
+    match error.get(kind) {
+        Some(ContextValue::String(text)) => text,
+        _ => "",
+    }
+}
+
+/// Returns whether an option is among the missing arguments that an error lists.
+fn lacks(error: &clap::Error, option: &str) -> bool {
+    match error.get(ContextKind::InvalidArg) {
+        Some(ContextValue::Strings(missing)) => missing.iter().any(|name| name.starts_with(option)),
+        _ => false,
+    }
 }
 
 #[cfg(test)]

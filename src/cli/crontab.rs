@@ -55,6 +55,7 @@ fn prefix(text: &str) -> Result<String, &'static str> {
     if !begins_well || !text.chars().all(is_plain) || text.len() > 100 {
         return Err("must begin with a letter or digit, and have at most 100 of those and -_./:");
     }
+
     let lacks_separator = text.ends_with(|c: char| c.is_ascii_alphanumeric());
     let separator = if lacks_separator { "-" } else { "" };
     Ok(format!("{text}{separator}"))

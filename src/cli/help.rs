@@ -135,21 +135,29 @@ pub fn with_help(mut command: Command) -> Command {
         command = command.mut_subcommand(*name, |sub| {
             let sub = sub.help_template(TEMPLATE);
             if *name == "run" {
-                return in_two_layers(sub);
+                in_two_layers(sub)
+            } else {
+                with_examples(sub, page)
             }
-            let sub = sub.mut_args(|arg| {
-                let is_hidden = is_connection(&arg);
-                arg.hide_short_help(is_hidden).hide_long_help(is_hidden)
-            });
-            sub.before_help(examples(page).join("\n"))
-                .after_help(CONNECTION)
         });
     }
+
     let body = format!("{}Options:\n{{options}}", grouped_commands(&command));
     command
         .help_template(TEMPLATE.replace("{all-args}", &body))
         .before_help(FIRST_STEPS)
         .after_help("'dblock help COMMAND' describes a command.")
+}
+
+/// Adds the examples of a man page, and one line in place of the connection options.
+fn with_examples(command: Command, page: &str) -> Command {
+    command
+        .mut_args(|arg| {
+            let is_hidden = is_connection(&arg);
+            arg.hide_short_help(is_hidden).hide_long_help(is_hidden)
+        })
+        .before_help(examples(page).join("\n"))
+        .after_help(CONNECTION)
 }
 
 /// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on. The
@@ -194,31 +202,32 @@ fn grouped_options(run: &Command) -> String {
         }
     }
 
-    let lists = groups
+    groups
         .iter()
-        .map(|(title, options)| option_list(title, options));
-    lists.collect()
+        .map(|(title, options)| option_list(title, options))
+        .collect()
 }
 
 /// Returns the options with these long names, which have spaces between them.
 fn options_named<'a>(command: &'a Command, names: &str) -> Vec<&'a Arg> {
-    let mut options = Vec::new();
-    for name in names.split(' ') {
-        options.extend(
+    names
+        .split(' ')
+        .filter_map(|name| {
             command
                 .get_arguments()
-                .find(|it| it.get_long() == Some(name)),
-        );
-    }
-    options
+                .find(|option| option.get_long() == Some(name))
+        })
+        .collect()
 }
 
 fn option_list(title: &str, options: &[&Arg]) -> String {
-    let terms = options.iter().map(|option| match option.get_short() {
-        Some(letter) => format!("-{letter}, {option}"),
-        None => format!("    {option}"),
-    });
-    let terms = Vec::from_iter(terms);
+    let terms: Vec<_> = options
+        .iter()
+        .map(|option| match option.get_short() {
+            Some(letter) => format!("-{letter}, {option}"),
+            None => format!("    {option}"),
+        })
+        .collect();
     let width = terms.iter().map(String::len).max().unwrap_or(0);
 
     let mut list = format!("{title}:\n");
@@ -250,27 +259,40 @@ fn summary(option: &Arg) -> String {
 }
 
 fn grouped_commands(dblock: &Command) -> String {
-    let names = dblock.get_subcommands().map(Command::get_name);
-    let width = names.map(str::len).max().unwrap_or(0);
-    let group = |(title, names): &(&str, &[&str])| {
-        let commands = names.iter().filter_map(|name| dblock.find_subcommand(name));
-        let entries = commands.map(|command| {
+    let width = dblock
+        .get_subcommands()
+        .map(|command| command.get_name().len())
+        .max()
+        .unwrap_or(0);
+
+    let mut list = String::new();
+    for (title, names) in GROUPS {
+        list += &format!("{title}:\n");
+        for command in names.iter().filter_map(|name| dblock.find_subcommand(name)) {
             let about = command.get_about().map(ToString::to_string);
-            entry(command.get_name(), width, &about.unwrap_or_default())
-        });
-        format!("{title}:\n{}\n", entries.collect::<String>())
-    };
-    GROUPS.iter().map(group).collect()
+            list += &entry(command.get_name(), width, &about.unwrap_or_default());
+        }
+        list += "\n";
+    }
+    list
 }
 
 fn job_variables() -> String {
-    let variables = section(RUN_PAGE, "JOB ENVIRONMENT").filter_map(|line| line.split_once(":: "));
-    let variables = Vec::from_iter(variables);
-    let width = variables.iter().map(|(name, _)| name.len()).max();
-    // In a man page's source, asterisks mark bold text.
-    let plain =
-        |(name, text): &(&str, &str)| entry(name, width.unwrap_or(0), &text.replace('*', ""));
-    variables.iter().map(plain).collect()
+    let variables: Vec<_> = section(RUN_PAGE, "JOB ENVIRONMENT")
+        .filter_map(|line| line.split_once(":: "))
+        .collect();
+    let width = variables
+        .iter()
+        .map(|(name, _)| name.len())
+        .max()
+        .unwrap_or(0);
+
+    let mut list = String::new();
+    for (name, text) in variables {
+        // In a man page's source, asterisks mark bold text.
+        list += &entry(name, width, &text.replace('*', ""));
+    }
+    list
 }
 
 fn run_statuses() -> String {
@@ -305,11 +327,14 @@ fn section<'a>(page: &'a str, title: &'a str) -> impl Iterator<Item = &'a str> {
 
 /// Returns the lines of a man page's examples, with a heading.
 fn examples(page: &str) -> Vec<String> {
-    let lines = section(page, "EXAMPLES").map(|line| match line.strip_prefix("$ ") {
-        Some(code) => format!("    {code}"),
-        None => format!("  {line}"),
-    });
-    ["Examples:".to_owned()].into_iter().chain(lines).collect()
+    let mut lines = vec!["Examples:".to_owned()];
+    for line in section(page, "EXAMPLES") {
+        match line.strip_prefix("$ ") {
+            Some(code) => lines.push(format!("    {code}")),
+            None => lines.push(format!("  {line}")),
+        }
+    }
+    lines
 }
 
 /// Returns the text of `dblock help connection`.

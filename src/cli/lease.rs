@@ -90,8 +90,10 @@ pub(crate) struct AcquireOptions {
 
 /// To kill(2), zero and negative numbers mean groups of processes.
 fn process_id(text: &str) -> Result<i32, &'static str> {
-    let pid = text.parse().ok().filter(|pid| *pid > 0);
-    pid.ok_or("must be the id of a process, such as $$ in a script")
+    match text.parse() {
+        Ok(pid) if pid > 0 => Ok(pid),
+        _ => Err("must be the id of a process, such as $$ in a script"),
+    }
 }
 
 #[derive(Debug, Args)]

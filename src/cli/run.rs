@@ -144,6 +144,7 @@ impl RunOptions {
         if let Some(error) = self.stray_word.as_ref().and_then(StrayWord::mistake) {
             return Err(error);
         }
+
         match self.conflict() {
             Some(why) => Err(clap::Error::raw(ErrorKind::ArgumentConflict, why)),
             None => Ok(()),
@@ -158,11 +159,16 @@ impl RunOptions {
                 "--at-most-once, as an option or a setting, needs --every with crontab fields, such as '0 2 * * *'",
             );
         }
+
         let lacks_latest_start = matches!(self.lock.wait, Some(None | Some(Duration::ZERO)));
-        (self.every.is_some() && lacks_latest_start).then_some(
-            "--every cannot be used with a --wait that has no length; --wait 2h starts the job up \
-             to two hours after its due time",
-        )
+        if self.every.is_some() && lacks_latest_start {
+            return Some(
+                "--every cannot be used with a --wait that has no length; --wait 2h starts the job \
+                 up to two hours after its due time",
+            );
+        }
+
+        None
     }
 }
 

@@ -37,6 +37,7 @@ impl FromStr for Since {
         if let Ok(at) = text.trim().parse::<jiff::Timestamp>() {
             return Ok(Self::Exactly(at.as_millisecond()));
         }
+
         match Self::civil(&text.trim().to_ascii_lowercase()) {
             Some(since) => Ok(since),
             None if duration(text).is_ok() => positive_duration(text).map(Self::Ago),
@@ -51,37 +52,33 @@ impl FromStr for Since {
 
 impl Since {
     fn civil(text: &str) -> Option<Self> {
-        let clock = |text: &str| {
-            let read = |format| Time::strptime(format, text.trim()).ok();
-            read("%H:%M").or_else(|| read("%H:%M:%S"))
-        };
-        if let Some(time) = clock(text) {
+        if let Some(time) = time_of_day(text) {
             return Some(Self::Last(None, time));
         }
+
         // Any other eight digits are seconds.
         let is_date = text.starts_with("20") || text.contains('-');
-        let parts = text.split_once(|c| c == ' ' || (is_date && c == 't'));
-        let (day, time) = parts.unwrap_or((text, "00:00"));
-        let time = clock(time)?;
+        let (day, time) = text
+            .split_once(|c| c == ' ' || (is_date && c == 't'))
+            .unwrap_or((text, "00:00"));
+        let time = time_of_day(time)?;
+
         Some(match day {
             "today" => Self::DaysAgo(0, time),
             "yesterday" => Self::DaysAgo(1, time),
             _ if is_date => Self::On(day.parse().ok()?, time),
-            _ => {
-                let mut names = (0..).zip(WEEKDAYS);
-                let (weekday, _) =
-                    names.find(|(_, name)| day.len() >= 3 && name.starts_with(day))?;
-                Self::Last(Some(weekday), time)
-            }
+            _ => Self::Last(Some(weekday_number(day)?), time),
         })
     }
 
     /// Resolves the value relative to `now`, in milliseconds since 1970 UTC.
     pub(crate) fn moment(self, now: &ZonedDateTime) -> Option<i64> {
-        let millis = |at: &ZonedDateTime| at.timestamp().as_millisecond();
         let mut days = std::iter::successors(Some(now.date()), |day| day.yesterday().ok());
         let civil = match self {
-            Self::Ago(ago) => return Some(millis(now).saturating_sub_unsigned(to_millis(ago))),
+            Self::Ago(ago) => {
+                let now = now.timestamp().as_millisecond();
+                return Some(now.saturating_sub_unsigned(to_millis(ago)));
+            }
             Self::Exactly(at) => return Some(at),
             Self::On(day, time) => day.to_datetime(time),
             Self::DaysAgo(count, time) => days.nth(count)?.to_datetime(time),
@@ -92,10 +89,27 @@ impl Since {
                 .map(|day| day.to_datetime(time))
                 .find(|at| *at <= now.datetime())?,
         };
-        Some(millis(
-            &civil.to_zoned_datetime(now.time_zone().clone()).ok()?,
-        ))
+
+        let zoned = civil.to_zoned_datetime(now.time_zone().clone()).ok()?;
+        Some(zoned.timestamp().as_millisecond())
     }
+}
+
+/// Reads `02:00` or `02:00:30`.
+fn time_of_day(text: &str) -> Option<Time> {
+    let text = text.trim();
+    Time::strptime("%H:%M", text)
+        .or_else(|_| Time::strptime("%H:%M:%S", text))
+        .ok()
+}
+
+/// Returns 0 for `monday`, and so on. The first three letters are enough.
+fn weekday_number(word: &str) -> Option<i8> {
+    if word.len() < 3 {
+        return None;
+    }
+    let index = WEEKDAYS.iter().position(|name| name.starts_with(word))?;
+    i8::try_from(index).ok()
 }
 
 #[cfg(test)]

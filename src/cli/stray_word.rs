@@ -29,6 +29,7 @@ impl StrayWord {
         let [word, _, ..] = job else {
             return None;
         };
+
         let mut before_job = line.iter().rev().skip(job.len());
         let last = before_job.next()?.as_ref().to_str()?;
         if let Some(switch) = last_switch(last, definition) {
@@ -37,19 +38,21 @@ impl StrayWord {
                 word: word.to_str()?.to_owned(),
             });
         }
+
         let has_late_separator = last != "--" && job.iter().any(|word| word == "--");
         let was_quoted = last.contains(char::is_whitespace);
         if was_quoted || !has_late_separator {
             return None;
         }
+
         let option = match last.split_once('=') {
             Some((option, _)) if option.starts_with("--") => option,
             _ => before_job.next()?.as_ref().to_str()?,
         };
-        let name = option.strip_prefix("--")?;
-        let run = definition();
-        let known = run.get_arguments().find(|it| it.get_long() == Some(name))?;
-        takes_text(known).then(|| Self::AfterText {
+        if !is_option_with_text(option, definition) {
+            return None;
+        }
+        Some(Self::AfterText {
             option: option.to_owned(),
         })
     }
@@ -74,12 +77,11 @@ impl StrayWord {
     /// Returns advice about a word that may exist as a program, so that no error would give it away.
     pub(crate) fn advice(&self) -> Option<String> {
         match self {
-            Self::AfterSwitch { switch, word } => (word == "yes").then(|| {
-                format!(
-                    "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or \
-                     put -- before it if it is the job"
-                )
-            }),
+            Self::AfterSwitch { switch, word } if word == "yes" => Some(format!(
+                "{switch} takes no value, so 'yes' runs in place of the job: remove 'yes', or \
+                 put -- before it if it is the job"
+            )),
+            Self::AfterSwitch { .. } => None,
             // The word itself may be a secret, such as the URL of a ping.
             Self::AfterText { option } => Some(format!(
                 "{option} takes one word, so the next word runs as the job: put quotes around the \
@@ -91,12 +93,11 @@ impl StrayWord {
     /// Returns what to add to "command not found".
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
         match self {
-            Self::AfterSwitch { switch, word } => is_yes_or_no(word).then(|| {
-                format!(
-                    "{switch} takes no value: remove that word if it means yes, and both if it \
-                     means no"
-                )
-            }),
+            Self::AfterSwitch { switch, word } if is_yes_or_no(word) => Some(format!(
+                "{switch} takes no value: remove that word if it means yes, and both if it \
+                 means no"
+            )),
+            Self::AfterSwitch { .. } => None,
             Self::AfterText { option } => Some(format!(
                 "if that word belongs to {option}, put quotes around the whole value"
             )),
@@ -105,23 +106,44 @@ impl StrayWord {
 }
 
 fn is_yes_or_no(word: &str) -> bool {
-    let mut values = "true false yes no y n on off 1 0".split(' ');
-    values.any(|value| value.eq_ignore_ascii_case(word))
+    "true false yes no y n on off 1 0"
+        .split(' ')
+        .any(|value| value.eq_ignore_ascii_case(word))
+}
+
+/// Returns whether a word is a long option that takes free text, such as `--on-success`.
+fn is_option_with_text(word: &str, definition: fn() -> Command) -> bool {
+    let Some(name) = word.strip_prefix("--") else {
+        return false;
+    };
+    definition()
+        .get_arguments()
+        .find(|option| option.get_long() == Some(name))
+        .is_some_and(takes_text)
 }
 
 /// Returns the last option in a word such as `--quiet` or `-qn`, if the word has only switches.
 fn last_switch(word: &str, definition: fn() -> Command) -> Option<String> {
-    let name = word.strip_prefix('-').filter(|name| *name != "-")?;
-    let run = definition();
-    let switches = || {
-        let options = run.get_arguments();
-        options.filter(|option| !option.get_action().takes_values())
-    };
-    if let Some(name) = name.strip_prefix('-') {
-        let mut names = switches().filter_map(Arg::get_long);
-        return names.any(|known| known == name).then(|| word.to_owned());
+    if word == "--" {
+        return None;
     }
-    let is_switch = |letter| switches().any(|switch| switch.get_short() == Some(letter));
-    let last = name.chars().last()?;
-    name.chars().all(is_switch).then(|| format!("-{last}"))
+    let letters = word.strip_prefix('-')?;
+    let run = definition();
+
+    if let Some(name) = word.strip_prefix("--") {
+        let is_switch = switches(&run).any(|switch| switch.get_long() == Some(name));
+        return is_switch.then(|| word.to_owned());
+    }
+
+    let last = letters.chars().last()?;
+    let has_only_switches = letters
+        .chars()
+        .all(|letter| switches(&run).any(|switch| switch.get_short() == Some(letter)));
+    has_only_switches.then(|| format!("-{last}"))
+}
+
+fn switches(command: &Command) -> impl Iterator<Item = &Arg> {
+    command
+        .get_arguments()
+        .filter(|option| !option.get_action().takes_values())
 }

@@ -30,9 +30,12 @@ impl<'a> UnexpandedLine<'a> {
 
     /// Returns the words at the end of the line that `run` takes for its job.
     pub(crate) fn job(&self) -> &[&'a str] {
-        let run = self.matches.subcommand_matches("run");
-        let job = run.and_then(|run| run.get_raw("command"));
-        &self.words[self.words.len() - job.map_or(0, Iterator::count)..]
+        let length = self
+            .matches
+            .subcommand_matches("run")
+            .and_then(|run| run.get_raw("command"))
+            .map_or(0, Iterator::count);
+        &self.words[self.words.len() - length..]
     }
 
     pub(crate) fn stray_word(&self) -> Option<StrayWord> {
@@ -47,11 +50,12 @@ impl<'a> UnexpandedLine<'a> {
     /// Returns the error that clap gives even if each value that `is_unknown` turns out to be right.
     pub(crate) fn error_beside(&self, is_unknown: fn(&str) -> bool) -> Option<clap::Error> {
         let (name, given) = self.matches.subcommand()?;
-        let has_unknown_value = |option: &Arg| {
-            let values = given.try_get_raw(option.get_id().as_str()).ok().flatten();
-            values.is_some_and(|values| values.filter_map(OsStr::to_str).any(is_unknown))
-        };
-        let dblock = with_any_value_for(name, has_unknown_value);
+        let dblock = with_any_value_for(name, |option| {
+            let Ok(Some(values)) = given.try_get_raw(option.get_id().as_str()) else {
+                return false;
+            };
+            values.filter_map(OsStr::to_str).any(is_unknown)
+        });
         dblock.try_get_matches_from(&self.words).err()
     }
 }

@@ -1,6 +1,6 @@
 //! Finds the durations in a command line as they were typed, because parsing drops their units.
 
-use clap::ArgMatches;
+use clap::{ArgMatches, Id};
 
 use super::command::command_for;
 use super::values::takes_duration;
@@ -11,28 +11,40 @@ pub(crate) fn advice_on_units(
     matches: &ArgMatches,
     advise: fn(&str, &str) -> Option<String>,
 ) -> Vec<String> {
-    let (mut path, mut options) = (Vec::new(), matches);
+    let mut path = Vec::new();
+    let mut options = matches;
     while let Some((name, inner)) = options.subcommand() {
         path.push(name);
         options = inner;
     }
-    let check = |id: &str| {
-        let text = options.get_raw(id)?.next()?.to_str()?;
-        let advice = advise(id, text)?;
-        // Only now, because it takes time to define a command.
-        let name = duration_option(&path, id)?;
-        Some(format!("--{name} {advice}"))
-    };
-    options.ids().filter_map(|id| check(id.as_str())).collect()
+
+    let mut lines = Vec::new();
+    for id in options.ids().map(Id::as_str) {
+        // The name is looked up last, because it takes time to define a command.
+        if let Some(text) = typed_value(options, id)
+            && let Some(advice) = advise(id, text)
+            && let Some(name) = duration_option(&path, id)
+        {
+            lines.push(format!("--{name} {advice}"));
+        }
+    }
+    lines
+}
+
+fn typed_value<'a>(options: &'a ArgMatches, id: &str) -> Option<&'a str> {
+    options.get_raw(id)?.next()?.to_str()
 }
 
 /// Returns the long name of an option, if it takes a duration. `path` has the names of its command.
 fn duration_option(path: &[&str], id: &str) -> Option<String> {
     let dblock = command_for(path.first()?);
-    let command = path
-        .iter()
-        .try_fold(&dblock, |outer, name| outer.find_subcommand(name))?;
-    let mut options = command.get_arguments();
-    let option = options.find(|option| option.get_id() == id && takes_duration(option))?;
+    let mut command = &dblock;
+    for name in path {
+        command = command.find_subcommand(name)?;
+    }
+
+    let option = command
+        .get_arguments()
+        .find(|option| option.get_id() == id && takes_duration(option))?;
     option.get_long().map(str::to_owned)
 }

@@ -26,8 +26,8 @@ pub(super) fn takes_text(option: &Arg) -> bool {
 }
 
 fn has_value_named(option: &Arg, wanted: &[&str]) -> bool {
-    let mut names = option.get_value_names().unwrap_or_default().iter();
-    names.any(|name| wanted.contains(&name.as_str()))
+    let names = option.get_value_names().unwrap_or_default();
+    names.iter().any(|name| wanted.contains(&name.as_str()))
 }
 
 pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {

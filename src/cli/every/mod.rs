@@ -29,12 +29,14 @@ fn own_form(text: &str) -> Result<Every, String> {
 }
 
 fn looks_like_fields(text: &str) -> bool {
-    let is_numeric = |word: &str| {
-        word.chars()
-            .all(|c| c.is_ascii_digit() || "-,/".contains(c))
-    };
     let starts_with_number = text.split_whitespace().next().is_some_and(is_numeric);
     text.contains(['*', '@', '=']) || (starts_with_number && duration(text).is_err())
+}
+
+/// Returns whether a word looks like `15`, `1-5` or `0,30`.
+fn is_numeric(word: &str) -> bool {
+    word.chars()
+        .all(|c| c.is_ascii_digit() || "-,/".contains(c))
 }
 
 fn interval(text: &str) -> Result<Duration, String> {
@@ -42,11 +44,13 @@ fn interval(text: &str) -> Result<Duration, String> {
     if length < Duration::from_secs(10) {
         return Err("must be at least 10s, or five crontab fields in quotes".to_owned());
     }
+
     // Whoever writes 15 probably means minutes.
     let lacks_unit = text.trim().ends_with(|c: char| c.is_ascii_digit());
     if lacks_unit && length < Duration::from_secs(60) {
         return Err(format!("needs a unit: {0}s or {0}m", text.trim()));
     }
+
     up_to_a_year(text)
 }
 

@@ -9,6 +9,7 @@ pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
     let words = Vec::from_iter(text.split_whitespace());
     let (first, rest) = words.split_first()?;
     let rest = rest.join(" ");
+
     if let Some(zone) = first.strip_prefix("TZ=").or(first.strip_prefix("CRON_TZ=")) {
         let fields = translate(&rest).unwrap_or(Ok(rest));
         return Some(fields.map(|fields| format!("CRON_TZ={zone} {fields}")));
@@ -16,6 +17,7 @@ pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
     if *first == "@every" {
         return Some(Ok(rest));
     }
+
     match words.len() {
         5 if words.iter().any(|word| is_random(word)) => Some(Err(advice_on_random_times(text))),
         6 | 7 if !text.contains([';', ':']) => Some(Err(advice_on_extra_fields(&words))),

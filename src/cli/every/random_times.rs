@@ -49,6 +49,7 @@ fn earliest_field(field: &str, unit: Option<Unit>) -> Result<(String, Duration),
             parts.push(part.to_owned());
             continue;
         }
+
         let unit = unit.ok_or("a random day differs between hosts; choose one")?;
         let (earliest, width) = earliest_value(part, unit.highest).ok_or("not a random range")?;
         parts.push(earliest);
@@ -64,21 +65,26 @@ fn earliest_value(part: &str, highest: u32) -> Option<(String, u32)> {
         Some((range, step)) => (range, Some(step)),
         None => (part, None),
     };
+
     let range = range.trim_matches(['H', '(', ')']);
     let (low, high) = range.split_once(['~', '-']).unwrap_or((range, ""));
-    let bound = |text: &str, default: u32| match text {
-        "" => Some(default),
-        _ => text.parse().ok(),
-    };
-    let low = bound(low, 0)?;
-    let high = bound(high, highest)?;
+    let low = number_or(low, 0)?;
+    let high = number_or(high, highest)?;
     if low > high || high > highest {
         return None;
     }
+
     let width = high - low;
     let Some(step) = step else {
         return Some((low.to_string(), width));
     };
     let largest_offset = step.parse::<u32>().ok()?.checked_sub(1)?;
     Some((format!("{low}-{high}/{step}"), largest_offset.min(width)))
+}
+
+fn number_or(text: &str, if_empty: u32) -> Option<u32> {
+    match text {
+        "" => Some(if_empty),
+        _ => text.parse().ok(),
+    }
 }

@@ -20,6 +20,7 @@ pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
     if first == "weekly" {
         return Some(Err(WEEKLY_DIFFERS.to_owned()));
     }
+
     let fields = match shorthand(&first) {
         Some(fields) => {
             words.next();
@@ -32,6 +33,7 @@ pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
     if has_more_words {
         return None;
     }
+
     Some(match (fields, zone) {
         (Some(fields), Some(zone)) => Ok(format!("CRON_TZ={zone} {fields}")),
         (Some(fields), None) => Ok(fields),
@@ -67,10 +69,15 @@ impl<'a> CalendarEvent<'a> {
         }
         let date = words.next_if(|word| word.contains(['-', '~']) && !word.contains(':'));
         let time = words.next_if(|word| word.contains(':'));
+
         // A dash alone does not make a word a date.
         let has_wildcard_date = date.is_some_and(|date| date.contains('*'));
         let is_event = weekdays.is_some() || time.is_some() || has_wildcard_date;
-        is_event.then_some(Self {
+        if !is_event {
+            return None;
+        }
+
+        Some(Self {
             weekdays,
             date: date.unwrap_or("*-*"),
             time: time.unwrap_or("0:0"),
@@ -87,12 +94,14 @@ impl<'a> CalendarEvent<'a> {
         let ([hour, minute, "0" | "00"] | [hour, minute]) = time[..] else {
             return None;
         };
+
         let counts_from_last_day = self.date.contains('~');
         // systemd needs both the day and the weekday to match, and cron either of them.
         let has_day_and_weekday = day != "*" && self.weekdays.is_some();
         if counts_from_last_day || has_day_and_weekday {
             return None;
         }
+
         Some(format!(
             "{} {} {} {} {}",
             number_field(minute, 59),
@@ -125,8 +134,8 @@ fn weekday_field(text: &str) -> Option<String> {
 
 /// Returns 1 for `Monday` or `Mon`, and so on.
 fn weekday_number(name: &str) -> Option<String> {
-    let is_named =
-        |day: &&str| name.eq_ignore_ascii_case(day) || name.eq_ignore_ascii_case(&day[..3]);
-    let index = WEEKDAYS.iter().position(is_named)?;
+    let index = WEEKDAYS
+        .iter()
+        .position(|day| name.eq_ignore_ascii_case(day) || name.eq_ignore_ascii_case(&day[..3]))?;
     Some((index + 1).to_string())
 }
