@@ -72,10 +72,14 @@ pub(crate) fn is_padding(c: char) -> bool {
 pub(crate) fn own_scheme(scheme: &str) -> String {
     const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy \
                            psycopg psycopg2 asyncpg pg8000";
+
     let scheme = scheme.to_ascii_lowercase();
-    let parts = scheme.split_once('+');
-    let parts = parts.filter(|(_, driver)| DRIVERS.split(' ').any(|known| known == *driver));
-    let own = match parts.map_or(&*scheme, |(name, _)| name) {
+    let without_driver = match scheme.split_once('+') {
+        Some((name, driver)) if DRIVERS.split(' ').any(|known| known == driver) => name,
+        _ => &scheme,
+    };
+
+    let own = match without_driver {
         "mariadb" | "mysql2" | "trilogy" => "mysql",
         "postgresql" | "pgsql" | "postgis" => "postgres",
         "sqlite3" => "sqlite",
@@ -117,26 +121,32 @@ pub(crate) fn longest_login(rest: &[u8]) -> Option<&[u8]> {
 /// Returns where a password may be in the text after `://`: in the login, in a parameter, or from
 /// one to the other. With `may_stand_alone`, a login without a colon counts as a password.
 pub(crate) fn password_span(rest: &[u8], may_stand_alone: bool) -> Option<Range<usize>> {
-    let in_login =
-        longest_login(rest).and_then(|login| match login.iter().position(|&byte| byte == b':') {
-            Some(colon) => Some(colon + 1..login.len()),
-            None if may_stand_alone => Some(0..login.len()),
-            None => None,
-        });
+    let in_login = password_in_login(rest, may_stand_alone).filter(|span| !span.is_empty());
     // There is no telling where an unencoded password ends.
-    let in_parameter = password_in_parameter(rest).map(|start| start..rest.len());
-    [in_login, in_parameter]
-        .into_iter()
-        .flatten()
-        .filter(|span| !span.is_empty())
-        .reduce(|login, parameter| login.start.min(parameter.start)..parameter.end)
+    let in_parameter = password_in_parameter(rest)
+        .map(|start| start..rest.len())
+        .filter(|span| !span.is_empty());
+
+    match (in_login, in_parameter) {
+        (Some(login), Some(parameter)) => Some(login.start.min(parameter.start)..parameter.end),
+        (Some(span), None) | (None, Some(span)) => Some(span),
+        (None, None) => None,
+    }
+}
+
+fn password_in_login(rest: &[u8], may_stand_alone: bool) -> Option<Range<usize>> {
+    let login = longest_login(rest)?;
+    match login.iter().position(|&byte| byte == b':') {
+        Some(colon) => Some(colon + 1..login.len()),
+        None if may_stand_alone => Some(0..login.len()),
+        None => None,
+    }
 }
 
 /// Returns the offset of a password that follows its name, as in `?password=`.
 pub(crate) fn password_in_parameter(text: &[u8]) -> Option<usize> {
     let text = text.to_ascii_lowercase();
-    let names = ["password=", "passwd=", "pass=", "pwd=", "auth="];
-    let names = names.map(str::as_bytes);
+    let names = ["password=", "passwd=", "pass=", "pwd=", "auth="].map(str::as_bytes);
     (0..=text.len()).find(|&at| names.iter().any(|name| text[..at].ends_with(name)))
 }
 

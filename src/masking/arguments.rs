@@ -54,6 +54,7 @@ impl Arguments {
                 self.conventions.push(convention);
             }
         }
+
         self.position.pass_word(word, &self.previous);
         word.clone_into(&mut self.previous);
     }
@@ -64,25 +65,25 @@ impl Arguments {
     }
 
     /// Returns each offset from which the next word is secret.
-    pub(super) fn secret_starts(&self, word: &str, written: &str) -> impl Iterator<Item = usize> {
+    pub(super) fn secret_starts(&self, word: &str, written: &str) -> Vec<usize> {
         // The dash of an option is seldom quoted, so `\-abc` and `'-abc'` count as values.
         let is_value = !is_option(word) || !written.starts_with('-');
-        let by_name = [
-            self.start_by_option(word, is_value),
-            self.start_by_name(word),
-        ];
+        let mut starts = Vec::new();
+        starts.extend(self.start_by_option(word, is_value));
+        starts.extend(self.start_by_name(word));
+
         // The `-print` of `find /var/backups/mysql -print` is no password.
-        let is_of_file_tool = self.rules != Rules::OfKeys && self.position.is_in_file_tool();
-        let conventions = self.conventions.iter().filter(move |_| !is_of_file_tool);
-        let by_convention =
-            conventions.map(move |&it| self.start_by_convention(word, is_value, it));
-        let is_wary = self.rules == Rules::Wary && !is_of_file_tool;
-        let by_look = start_of_likely_password(word, written).filter(|_| is_wary);
-        by_name
-            .into_iter()
-            .chain(by_convention)
-            .chain([by_look])
-            .flatten()
+        if self.rules != Rules::OfKeys && self.position.is_in_file_tool() {
+            return starts;
+        }
+
+        for &convention in &self.conventions {
+            starts.extend(self.start_by_convention(word, is_value, convention));
+        }
+        if self.rules == Rules::Wary {
+            starts.extend(start_of_likely_password(word, written));
+        }
+        starts
     }
 
     /// Returns the offset of the value of a long option such as `--password`. Programs in Go and
@@ -93,10 +94,12 @@ impl Arguments {
         if matches!(option, "-pass" | "-passin" | "-passout") && word.contains(':') {
             return word.starts_with("pass:").then_some("pass:".len());
         }
+
         let is_long_option = option.starts_with("--") || (has_one_dash(option) && word.len() > 1);
         if !is_long_option || !is_value {
             return None;
         }
+
         // In `mysqldump -pMySecret1 shop`, what looks like a name is the password itself.
         let may_have_password = option.starts_with("-p") && !option.starts_with("-pass");
         let is_secret = if may_have_password {
@@ -109,22 +112,28 @@ impl Arguments {
 
     /// Returns the offset of the value in `NAME=VALUE` or `NAME: VALUE`, if the name is a secret's.
     fn start_by_name(&self, word: &str) -> Option<usize> {
-        let name_before = |at: usize| word[..at].rsplit('=').next().unwrap_or_default();
-        let value_after = |at: usize| Value::of(word[at + 1..].trim_start());
         // The second name is for forms like `--env=PGPASSWORD=x` and `--header=Authorization: x`.
-        let mut separators = word.match_indices(['=', ':']).take(2);
-        let (at, separator) =
-            separators.find(|&(at, _)| self.rules.is_secret(name_before(at), value_after(at)))?;
-        let value = &word[at + 1..];
-        // In `token:refresh` the colon joins two words. `Authorization` is always a header.
-        let is_authorization = word[..at].ends_with("ion")
-            && names::has_secret_ending(name_before(at), value_after(at));
-        let is_header = value.starts_with(' ')
-            || is_authorization
-            || self.follows("-H")
-            || self.previous == "--header"
-            || word.starts_with("--header=");
-        (separator == "=" || is_header).then(|| word.len() - value.trim_start().len())
+        for (at, separator) in word.match_indices(['=', ':']).take(2) {
+            let name = word[..at].rsplit('=').next().unwrap_or_default();
+            let rest = &word[at + 1..];
+            let value = Value::of(rest.trim_start());
+            if !self.rules.is_secret(name, value) {
+                continue;
+            }
+
+            // In `token:refresh` the colon joins two words. `Authorization` is always a header.
+            let is_authorization = name.ends_with("ion") && names::has_secret_ending(name, value);
+            let is_header = rest.starts_with(' ')
+                || is_authorization
+                || self.follows("-H")
+                || self.previous == "--header"
+                || word.starts_with("--header=");
+            if separator == ":" && !is_header {
+                return None;
+            }
+            return Some(word.len() - value.text.len());
+        }
+        None
     }
 
     fn start_by_convention(
@@ -175,20 +184,22 @@ impl Arguments {
 /// Returns the conventions of the programs in a word such as `$(which mysqldump)` or `"${CURL}"`.
 fn expanded_conventions(word: &str, written: &str) -> impl Iterator<Item = Convention> {
     let expansion = if word.starts_with('$') { written } else { "" };
-    let parts = expansion.split(|letter| !is_name_char(letter));
-    parts.filter_map(|name| names::convention(&name.to_ascii_lowercase(), false))
+    expansion
+        .split(|letter| !is_name_char(letter))
+        .filter_map(|name| names::convention(&name.to_ascii_lowercase(), false))
 }
 
 /// Returns the offset of the value in `-pVALUE`, unless that looks like further options, a port or a path.
 fn start_of_likely_password(word: &str, written: &str) -> Option<usize> {
     let value = word.strip_prefix("-p")?;
     let is_quoted = written.starts_with("-p'") || written.starts_with("-p\"");
-    let is_name = |letter: char| letter.is_ascii_lowercase() || letter == '-';
+
     let name = value.split('=').next().unwrap_or_default();
     let is_harmless = value.len() < 4
-        || name.chars().all(is_name)
+        || name.chars().all(|c| c.is_ascii_lowercase() || c == '-')
         || value.split(':').all(|port| port.parse::<u16>().is_ok())
         || value.starts_with('/');
+
     (is_quoted || !is_harmless).then_some("-p".len())
 }
 
@@ -203,17 +214,22 @@ fn is_path_of_data(word: &str) -> bool {
 
 /// Returns the offset of the password in `USER/PASSWORD@SERVICE`, which may be a keyword's value.
 fn start_of_oracle_password(word: &str) -> Option<usize> {
-    let takes_login = |keyword: &str| {
-        ["userid", "target", "catalog", "auxiliary"].contains(&&*keyword.to_ascii_lowercase())
-    };
     let login = match word.split_once('=') {
-        Some((keyword, login)) if takes_login(keyword) => login,
+        Some((keyword, login)) if takes_oracle_login(keyword) => login,
         _ => word,
     };
     let login = login.trim_start_matches(['"', '\'']);
+
     let (user, _) = login.split('@').next()?.split_once('/')?;
     let is_user = user.starts_with(char::is_alphabetic) && !user.contains('=');
     is_user.then_some(word.len() - login.len() + user.len() + 1)
+}
+
+fn takes_oracle_login(keyword: &str) -> bool {
+    matches!(
+        keyword.to_ascii_lowercase().as_str(),
+        "userid" | "target" | "catalog" | "auxiliary"
+    )
 }
 
 /// Returns whether a word is an option, and not a password that begins with a dash.

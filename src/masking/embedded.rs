@@ -37,6 +37,14 @@ enum Syntax {
     Script,
 }
 
+impl Syntax {
+    /// Returns whether a character ends a value that has no quotes.
+    fn ends_value(self, letter: char) -> bool {
+        let ends_word = self == Self::Script && "\"';|)<>`".contains(letter);
+        letter == '&' || letter.is_whitespace() || ends_word
+    }
+}
+
 /// Returns the secrets in one argument, as its program gets it.
 pub(super) fn secrets_in_word(word: &str, rules: Rules) -> Secrets {
     Reader::new(word, Syntax::Word, rules).secrets(|_| true)
@@ -84,28 +92,45 @@ impl<'a> Reader<'a> {
     fn secrets(mut self, is_searched: impl Fn(usize) -> bool) -> Secrets {
         let mut secrets = Vec::new();
         for (at, _) in self.text.match_indices(['=', ':']) {
-            if is_searched(at) {
-                secrets.extend(self.named_value(at));
+            if is_searched(at)
+                && let Some(value) = self.named_value(at)
+            {
+                secrets.push(value);
             }
         }
+
         if self.text.contains('/') {
-            let is_wary = self.rules == Rules::Wary;
-            let likely = LIKELY_PINGS.iter().filter(|_| is_wary);
-            for marker in WEBHOOKS.iter().chain(likely) {
-                for (at, _) in self.text.match_indices(marker) {
-                    if is_searched(at) {
-                        secrets.push(self.value_at(at + marker.len()).0);
-                    }
-                }
-            }
-            for (at, _) in self.text.match_indices(PING_PATH) {
-                if is_wary && is_searched(at) {
-                    secrets.extend(self.ping_key_at(at + PING_PATH.len()));
-                }
+            secrets.extend(self.values_after(&WEBHOOKS, &is_searched));
+            if self.rules == Rules::Wary {
+                secrets.extend(self.values_after(&LIKELY_PINGS, &is_searched));
+                secrets.extend(self.ping_keys(&is_searched));
             }
         }
+
         secrets.retain(|secret| !secret.is_empty());
         secrets
+    }
+
+    /// Returns what follows each occurrence of a marker such as `hooks.slack.com/`.
+    fn values_after(&mut self, markers: &[&str], is_searched: impl Fn(usize) -> bool) -> Secrets {
+        let mut values = Vec::new();
+        for marker in markers {
+            for (at, _) in self.text.match_indices(marker) {
+                if is_searched(at) {
+                    let (span, _) = self.value_at(at + marker.len());
+                    values.push(span);
+                }
+            }
+        }
+        values
+    }
+
+    fn ping_keys(&mut self, is_searched: impl Fn(usize) -> bool) -> Secrets {
+        self.text
+            .match_indices(PING_PATH)
+            .filter(|&(at, _)| is_searched(at))
+            .filter_map(|(at, _)| self.ping_key_at(at + PING_PATH.len()))
+            .collect()
     }
 
     /// Returns the span of the key in a ping URL. A suffix such as `/start` stays visible, so that
@@ -114,6 +139,7 @@ impl<'a> Reader<'a> {
         let is_of_key = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
         let rest = self.text[start..].trim_start_matches(is_of_key);
         let key = start..self.text.len() - rest.len();
+
         if key.len() < PING_KEY_LENGTH_MIN {
             None
         } else if rest.starts_with(['/', '?']) {
@@ -135,6 +161,7 @@ impl<'a> Reader<'a> {
             let before = text[..at].trim_end().strip_suffix(['"', '\''])?;
             (before.trim_end_matches('\\'), self.json_value(at + 1)?)
         };
+
         let lead = before.trim_end_matches(is_name_char);
         let name = &before[lead.len()..];
         let is_in_query = lead.ends_with(['?', '&']) || lead.ends_with("&amp;");
@@ -150,8 +177,12 @@ impl<'a> Reader<'a> {
         if rest.starts_with(['"', '\'', '\\']) {
             return Some(self.value_at(start));
         }
+
         let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        (digits > 0).then(|| (start..start + digits, Value::of(&rest[..digits])))
+        if digits == 0 {
+            return None;
+        }
+        Some((start..start + digits, Value::of(&rest[..digits])))
     }
 
     /// Returns the value that begins at `start`, without its quotes.
@@ -159,9 +190,11 @@ impl<'a> Reader<'a> {
         if let Some(span) = quoted_value(self.text, start) {
             return (span.clone(), Value::of(&self.text[span]));
         }
+
         if !self.last_stretch.span.contains(&start) {
             self.last_stretch = self.stretch_from(start);
         }
+
         let span = start..self.last_stretch.value_end.max(start);
         let value = Value {
             text: &self.text[span.clone()],
@@ -171,14 +204,11 @@ impl<'a> Reader<'a> {
     }
 
     fn stretch_from(&self, start: usize) -> Stretch {
-        let ends_value = |letter: char| {
-            let ends_word = self.syntax == Syntax::Script && "\"';|)<>`".contains(letter);
-            letter == '&' || letter.is_whitespace() || ends_word
-        };
         let stretch = self.text[start..]
-            .split(ends_value)
+            .split(|letter| self.syntax.ends_value(letter))
             .next()
             .unwrap_or_default();
+
         Stretch {
             span: start..start + stretch.len(),
             value_end: start + stretch.trim_end_matches('\\').len(),
@@ -191,17 +221,25 @@ impl<'a> Reader<'a> {
 fn quoted_value(text: &str, start: usize) -> Option<Range<usize>> {
     let rest = &text[start..];
     let unescaped = rest.strip_prefix('\\').unwrap_or(rest);
-    let quote = unescaped
-        .chars()
-        .next()
-        .filter(|it| ['"', '\''].contains(it))?;
+    let quote = unescaped.chars().next()?;
+    if !matches!(quote, '"' | '\'') {
+        return None;
+    }
+
     let inside = &unescaped[1..];
     let start = text.len() - inside.len();
-    let is_escaped = |at: &usize| inside[..*at].ends_with('\\') && unescaped.len() == rest.len();
-    let mut quotes = inside.match_indices(quote).map(|(at, _)| at);
-    let length = match quotes.find(|at| !is_escaped(at)) {
+    if inside.starts_with(char::is_whitespace) {
         // The value is empty, and the quote ends the word around it.
-        _ if inside.starts_with(char::is_whitespace) => 0,
+        return Some(start..start);
+    }
+
+    // An escaped quote ends the value only if one has opened it, as in `\"abc\"`.
+    let opens_escaped = rest.starts_with('\\');
+    let closing_quote = inside
+        .match_indices(quote)
+        .map(|(at, _)| at)
+        .find(|&at| opens_escaped || !inside[..at].ends_with('\\'));
+    let length = match closing_quote {
         Some(end) => inside[..end].trim_end_matches('\\').len(),
         None => inside.split(char::is_whitespace).next().map_or(0, str::len),
     };

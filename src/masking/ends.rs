@@ -51,6 +51,7 @@ impl ClosingMarks {
             let at = u32::try_from(at).ok()?;
             return Some(ClosingMark { at, depth: 1 });
         }
+
         // The order of the arms matters: within single quotes nothing is special, within backticks
         // only a backslash, and within double quotes also a substitution.
         let inner = match (closer, &script[at..]) {
@@ -65,6 +66,7 @@ impl ClosingMarks {
             (b')', [b'(', ..]) => self.get(b')', at + 1)?,
             _ => return self.get(closer, at + 1),
         };
+
         let end = self.get(closer, inner.at as usize + 1)?;
         let depth = end.depth.max(inner.depth + 1);
         (depth <= DEPTH_MAX).then_some(ClosingMark { depth, ..end })

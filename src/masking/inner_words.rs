@@ -32,11 +32,13 @@ pub(super) fn is_secret(name: &str, value: Value<'_>) -> bool {
     if !name.chars().all(is_name_char) || is_plain_setting(value.text) {
         return false;
     }
+
     let words = words(name);
     let is_option = name.starts_with('-');
     if is_option && words.first().is_some_and(|first| is_among(VERBS, first)) {
         return false;
     }
+
     has_telling_word(&words, value.text) || is_variant_of_secret(&words, is_option, value)
 }
 
@@ -67,21 +69,30 @@ fn ends_in_telling_word(words: &[String]) -> bool {
 
 /// Returns whether a name is that of a secret, followed by nothing but [`VARIANTS`] and numbers.
 fn is_variant_of_secret(words: &[String], is_option: bool, value: Value<'_>) -> bool {
-    let is_variant = |word: &&String| is_number(word) || is_among(VARIANTS, word);
-    let variants = words.iter().rev().take_while(is_variant).count();
+    let variants = words
+        .iter()
+        .rev()
+        .take_while(|word| is_number(word) || is_among(VARIANTS, word))
+        .count();
+    if variants == 0 {
+        return false;
+    }
+
     let dashes = if is_option { "--" } else { "" };
-    let name = dashes.to_owned() + &words[..words.len() - variants].join("-");
-    variants > 0 && names::has_secret_ending(&name, value)
+    let base = words[..words.len() - variants].join("-");
+    names::has_secret_ending(&format!("{dashes}{base}"), value)
 }
 
 /// Returns whether a value is a switch, a small number or a file.
 fn is_plain_setting(value: &str) -> bool {
-    let mut switches = SWITCH_VALUES.split(' ');
+    let is_switch = SWITCH_VALUES
+        .split(' ')
+        .any(|switch| value.eq_ignore_ascii_case(switch));
+    let is_small_number = value.len() <= 3 && is_number(value);
     // A key in Base64 may begin with a slash, but soon has a capital.
-    let has_early_capital = value.bytes().take(12).any(|it| it.is_ascii_uppercase());
-    switches.any(|switch| value.eq_ignore_ascii_case(switch))
-        || (value.len() <= 3 && is_number(value))
-        || (names::is_file(value) && !has_early_capital)
+    let has_early_capital = value.bytes().take(12).any(|byte| byte.is_ascii_uppercase());
+
+    is_switch || is_small_number || (names::is_file(value) && !has_early_capital)
 }
 
 fn is_number(word: &str) -> bool {
@@ -89,8 +100,9 @@ fn is_number(word: &str) -> bool {
 }
 
 fn begins_like_uuid(value: &str) -> bool {
-    let is_of_uuid = |letter: char| letter.is_ascii_hexdigit() || letter == '-';
-    value.get(..16).is_some_and(|it| it.chars().all(is_of_uuid))
+    value
+        .get(..16)
+        .is_some_and(|start| start.chars().all(|c| c.is_ascii_hexdigit() || c == '-'))
 }
 
 /// Splits a name such as `db.password2` or `APIKeyLive` into words in lower case.
@@ -109,7 +121,8 @@ fn words(name: &str) -> Vec<String> {
 }
 
 fn begins_word(letters: &[u8], at: usize) -> bool {
-    let (before, letter) = (letters[at - 1], letters[at]);
+    let before = letters[at - 1];
+    let letter = letters[at];
     let precedes_lowercase = letters.get(at + 1).is_some_and(u8::is_ascii_lowercase);
     let is_hump = before.is_ascii_lowercase() || precedes_lowercase;
     (letter.is_ascii_uppercase() && is_hump) || before.is_ascii_digit() != letter.is_ascii_digit()

@@ -16,16 +16,14 @@ pub(super) fn passwords(argument: &str) -> Secrets {
         let (url, behind) = if is_whole_argument {
             (after, "")
         } else {
-            split_first_word(after)
+            let (word, behind) = split_first_word(after);
+            (before_closing_quote(word), behind)
         };
-        let searched = if is_whole_argument {
-            url
-        } else {
-            before_closing_quote(url)
-        };
-        let offset = argument.len() - after.len();
-        let span = password_after(front, searched.as_bytes());
-        passwords.extend(span.map(|span| offset + span.start..offset + span.end));
+
+        if let Some(span) = password_after(front, url.as_bytes()) {
+            let offset = argument.len() - after.len();
+            passwords.push(offset + span.start..offset + span.end);
+        }
         rest = behind;
     }
     passwords
@@ -33,17 +31,21 @@ pub(super) fn passwords(argument: &str) -> Secrets {
 
 /// Returns the user of each `https://TOKEN@HOST`, which is how Git takes a token.
 pub(super) fn tokens(text: &str) -> Secrets {
-    let schemes = ["http://", "https://"].into_iter();
-    let found = schemes.flat_map(|scheme| text.match_indices(scheme));
-    let tokens = found.filter_map(|(at, scheme)| token_as_login(text, at + scheme.len()));
-    tokens.collect()
+    ["http://", "https://"]
+        .into_iter()
+        .flat_map(|scheme| text.match_indices(scheme))
+        .filter_map(|(at, scheme)| token_as_login(text, at + scheme.len()))
+        .collect()
 }
 
 /// Returns the user of the URL whose login would begin at `start`, if it has no real password.
 fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
     // Stop at the end of the authority, or each URL would rescan all the URLs that follow.
-    let ends_authority = |letter: char| letter == '/' || letter == '?' || letter.is_whitespace();
-    let url = UrlParts::of(text[start..].split(ends_authority).next()?);
+    let authority = text[start..]
+        .split(|letter: char| letter == '/' || letter == '?' || letter.is_whitespace())
+        .next()?;
+    let url = UrlParts::of(authority);
+
     let user = url.user();
     let has_no_password = matches!(url.password(), None | Some("" | "x-oauth-basic"));
     let is_token = has_no_password && !user.is_empty() && user.chars().all(is_name_char);

@@ -93,12 +93,13 @@ pub(crate) fn mask(words: &[String]) -> Vec<String> {
 
 fn mask_words(words: &[String], search: Search) -> Vec<String> {
     let mut arguments = Arguments::new(Position::default(), search.rules);
-    let mask_next = |word: &String| {
+    let mut masked = Vec::with_capacity(words.len());
+    for word in words {
         let secrets = in_argument(word, word, &arguments, search);
+        masked.push(replace(word, secrets));
         arguments.remember(word, word);
-        replace(word, secrets)
-    };
-    words.iter().map(mask_next).collect()
+    }
+    masked
 }
 
 /// Hides the secrets in a line of text.
@@ -158,24 +159,16 @@ fn in_argument(word: &str, written: &str, arguments: &Arguments, search: Search)
     if arguments.expects_script() && !word.starts_with('-') && search.may_descend() {
         return in_script(word, Certainty::Certain, Position::default(), search);
     }
+
     let may_be_script = word.contains(char::is_whitespace) && search.may_descend();
     let mut secrets = if may_be_script {
-        let script = after_name(word);
-        // In `COMPRESS=gzip mysqldump`, what follows the name is no program.
-        let position = if script.len() < word.len() {
-            Position::unclear()
-        } else {
-            Position::default()
-        };
-        let secrets = in_script(script, Certainty::Guessed, position, search);
-        shifted(secrets, word.len() - script.len())
+        in_guessed_script(word, search)
     } else {
-        [
-            embedded::secrets_in_word(word, search.rules),
-            in_logins(word),
-        ]
-        .concat()
+        let mut secrets = embedded::secrets_in_word(word, search.rules);
+        secrets.extend(in_logins(word));
+        secrets
     };
+
     // In `PGPASSWORD='$PW x'`, only the value is quoted.
     let is_quoted_script = may_be_script && written.starts_with(['\'', '"']);
     for start in arguments.secret_starts(word, written) {
@@ -185,6 +178,21 @@ fn in_argument(word: &str, written: &str, arguments: &Arguments, search: Search)
         }
     }
     secrets
+}
+
+/// Returns the secrets in an argument with spaces, which is read as a script.
+fn in_guessed_script(word: &str, search: Search) -> Secrets {
+    let script = after_name(word);
+    let offset = word.len() - script.len();
+    // In `COMPRESS=gzip mysqldump`, what follows the name is no program.
+    let position = if offset > 0 {
+        Position::unclear()
+    } else {
+        Position::default()
+    };
+
+    let secrets = in_script(script, Certainty::Guessed, position, search);
+    shifted(secrets, offset)
 }
 
 /// Returns whether a script assigns a variable at this offset, as `PGPASSWORD=$PW pg_dump` does.
@@ -224,25 +232,27 @@ fn in_script(text: &str, certainty: Certainty, mut position: Position, search: S
         for word in command {
             let written = &text[word.span.clone()];
             arguments.remember_separator(&text[read_until..word.span.start]);
-            let parts = in_argument(&word.value, written, &arguments, search.deeper());
+
+            for part in in_argument(&word.value, written, &arguments, search.deeper()) {
+                if !is_variable(word.origin(part.start)) {
+                    secrets.push(word.span_of(&part));
+                }
+            }
+
             if search.is_stored {
                 arguments.allow_for_line_end(&word.value, written);
             }
             arguments.remember(&word.value, written);
             read_until = word.span.end;
-            let parts = parts.iter();
-            let literal = parts.filter(|part| !is_variable(word.origin(part.start)));
-            secrets.extend(literal.map(|part| word.span_of(part)));
         }
     }
-    for inside in script.substitutions.iter().filter(|_| search.may_descend()) {
-        let found = in_script(
-            &text[inside.clone()],
-            certainty,
-            Position::default(),
-            search.deeper(),
-        );
-        secrets.extend(shifted(found, inside.start));
+
+    if search.may_descend() {
+        for inside in &script.substitutions {
+            let inner = &text[inside.clone()];
+            let found = in_script(inner, certainty, Position::default(), search.deeper());
+            secrets.extend(shifted(found, inside.start));
+        }
     }
     secrets
 }
@@ -253,12 +263,17 @@ fn is_usual_variable(text: &str) -> bool {
     let Some(name) = text.strip_prefix('$') else {
         return true;
     };
+    if name.starts_with(['(', '{']) {
+        return true;
+    }
+
     let is_capital = |letter: char| letter.is_ascii_uppercase() || letter == '_';
-    let after =
-        name.trim_start_matches(|letter: char| is_capital(letter) || letter.is_ascii_digit());
+    let after_name = name
+        .chars()
+        .find(|&letter| !is_capital(letter) && !letter.is_ascii_digit());
     let is_whole =
-        !after.starts_with(|next: char| !next.is_whitespace() && !"\"'\\/&;|)".contains(next));
-    name.starts_with(['(', '{']) || (name.starts_with(is_capital) && is_whole)
+        after_name.is_none_or(|next| next.is_whitespace() || "\"'\\/&;|)".contains(next));
+    name.starts_with(is_capital) && is_whole
 }
 
 fn in_logins(text: &str) -> Secrets {

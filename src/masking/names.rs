@@ -132,32 +132,33 @@ pub(super) fn has_secret_ending(name: &str, value: Value<'_>) -> bool {
     if has_certain_ending(name) {
         return true;
     }
+
     // Java's `-Dapi.key=` sets a variable.
     let name = name.strip_prefix("-D").unwrap_or(name).to_ascii_lowercase();
     let joined = name.replace(['-', '_'], "");
-    let ends_in = |endings: &[&str]| endings.iter().any(|end| joined.ends_with(end));
-    let is_suspect = ends_in(&ENDINGS)
-        || (ends_in(&DOUBTFUL_ENDINGS) && !name.starts_with('-'))
+    let is_suspect = ends_with_any(&joined, &ENDINGS)
+        || (ends_with_any(&joined, &DOUBTFUL_ENDINGS) && !name.starts_with('-'))
         || is_secret_option(&joined, value);
-    let is_harmless = || {
-        joined == "key"
-            || SWITCHES.iter().any(|switch| name.starts_with(switch))
-            || is_file(value.text)
-            || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end))
-    };
-    name.chars().all(is_name_char) && is_suspect && !is_harmless()
+    if !name.chars().all(is_name_char) || !is_suspect {
+        return false;
+    }
+
+    let is_harmless = joined == "key"
+        || SWITCHES.iter().any(|switch| name.starts_with(switch))
+        || is_file(value.text)
+        || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end));
+    !is_harmless
 }
 
 /// Returns whether a name is that of a secret, whatever its value is.
 fn has_certain_ending(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let joined = name.replace(['-', '_'], "");
-    let is_name = name
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+
+    let is_name = name.chars().all(is_name_char);
     let is_switch = name.starts_with("--no-") || name.starts_with("--ask-");
-    let has_ending = JOINED_ENDINGS.iter().any(|end| joined.ends_with(end))
-        || LITERAL_ENDINGS.iter().any(|end| name.ends_with(end));
+    let has_ending =
+        ends_with_any(&joined, &JOINED_ENDINGS) || ends_with_any(&name, &LITERAL_ENDINGS);
     is_name && has_ending && !is_switch
 }
 
@@ -167,11 +168,13 @@ fn is_secret_option(joined_name: &str, value: Value<'_>) -> bool {
     if let Some(kind) = joined_name.strip_suffix("key") {
         return SECRET_KEYS.split(' ').any(|secret| kind.ends_with(secret));
     }
+
     let is_login_or_cookie = value.text.contains([':', '=']) && !value.has_url;
-    is_login_or_cookie
-        && DOUBTFUL_ENDINGS
-            .iter()
-            .any(|end| joined_name.ends_with(end))
+    is_login_or_cookie && ends_with_any(joined_name, &DOUBTFUL_ENDINGS)
+}
+
+fn ends_with_any(text: &str, endings: &[&str]) -> bool {
+    endings.iter().any(|end| text.ends_with(end))
 }
 
 /// Returns whether a name is that of a secret in the query of a URL, although it is none elsewhere.
@@ -193,8 +196,7 @@ pub(super) fn is_file(value: &str) -> bool {
     let starts_like_path = ["/", "./", "../", "~/"]
         .iter()
         .any(|it| value.starts_with(it));
-    (starts_like_path && !value.contains(['+', '=']))
-        || FILE_ENDINGS.iter().any(|end| value.ends_with(end))
+    (starts_like_path && !value.contains(['+', '='])) || ends_with_any(value, &FILE_ENDINGS)
 }
 
 /// Returns the convention of the program that a word names. `is_program` says that the word is in
@@ -208,14 +210,17 @@ pub(super) fn convention(word: &str, is_program: bool) -> Option<Convention> {
     if name.len() < 2 || name.starts_with('-') {
         return None;
     }
-    let mut families = FAMILIES.into_iter();
-    let family = families.find(|(all, _)| all.split(' ').any(|it| name.starts_with(it)));
-    let program = || {
-        let mut programs = PROGRAMS.into_iter();
-        let found = programs.find(|(all, _)| is_among(all, name));
-        // `/srv/zip` is a directory. Oracle's clients are installed anywhere.
-        let is_installed = is_program || directory.ends_with("bin");
-        found.filter(|&(_, it)| is_installed || it == Convention::Oracle)
-    };
-    family.or_else(program).map(|(_, convention)| convention)
+
+    for (prefixes, convention) in FAMILIES {
+        if prefixes.split(' ').any(|prefix| name.starts_with(prefix)) {
+            return Some(convention);
+        }
+    }
+
+    let (_, convention) = PROGRAMS
+        .into_iter()
+        .find(|(names, _)| is_among(names, name))?;
+    // `/srv/zip` is a directory. Oracle's clients are installed anywhere.
+    let is_installed = is_program || directory.ends_with("bin") || convention == Convention::Oracle;
+    is_installed.then_some(convention)
 }

@@ -156,9 +156,12 @@ impl Spot {
         if is_among(RESERVED, word) || is_assignment(word) {
             return Self::Program;
         }
+
         // In any other directory, `tar` may be anybody's script.
-        let name = word.strip_prefix("/usr").unwrap_or(word);
-        let name = name.strip_prefix("/bin/").unwrap_or(word);
+        let name = word
+            .strip_prefix("/usr/bin/")
+            .or_else(|| word.strip_prefix("/bin/"))
+            .unwrap_or(word);
         match name {
             "find" => Self::InFind,
             "docker" | "docker-compose" | "podman" => Self::InDocker,
@@ -182,6 +185,7 @@ impl LauncherSyntax {
                 _ => Spot::Unclear,
             };
         }
+
         if let Some(letters) = word.strip_prefix('-') {
             // The first letter that takes a value takes the rest of the word, if there is one.
             return match letters.split_once(|letter| self.letters.contains(letter)) {
@@ -189,6 +193,7 @@ impl LauncherSyntax {
                 _ => goes_on,
             };
         }
+
         match operands.checked_sub(1) {
             Some(left) => Spot::InLauncher(self, left),
             None => Spot::after_program(word),
@@ -204,8 +209,10 @@ fn may_begin_command(word: &str) -> bool {
 }
 
 fn is_assignment(word: &str) -> bool {
-    let name = word.split_once('=').map(|(name, _)| name);
-    name.is_some_and(|name| name.chars().all(is_name_char)) && !word.contains(char::is_whitespace)
+    let Some((name, _)) = word.split_once('=') else {
+        return false;
+    };
+    name.chars().all(is_name_char) && !word.contains(char::is_whitespace)
 }
 
 fn is_time_field(word: &str) -> bool {

@@ -68,6 +68,7 @@ impl ParsedScript {
                 command.push(word);
             }
         }
+
         script.commands.push(command);
         script
     }
@@ -79,11 +80,7 @@ impl ParsedScript {
 
     /// Returns whether this offset is outside of all quotations and substitutions.
     pub(super) fn is_bare_at(&self, at: usize) -> bool {
-        let encloses = |spans: &[Range<usize>]| {
-            let next = spans.get(spans.partition_point(|span| span.end <= at));
-            next.is_some_and(|span| span.contains(&at))
-        };
-        !encloses(&self.quotations) && !encloses(&self.substitutions)
+        !encloses(&self.quotations, at) && !encloses(&self.substitutions, at)
     }
 
     fn read_word(&mut self, text: &str, mut at: usize) -> Word {
@@ -97,7 +94,9 @@ impl ParsedScript {
                 at = word.push(letter, span, None);
                 continue;
             };
-            let start = mem::replace(&mut at, inside.start);
+
+            let start = at;
+            at = inside.start;
             while at < inside.end {
                 let (letter, span) = self.read_letter(text, at..inside.end, quoting);
                 at = word.push(letter, span, Some(start));
@@ -105,6 +104,7 @@ impl ParsedScript {
             at = inside.end + 1;
             self.quotations.push(start..at);
         }
+
         word.span.end = at;
         word
     }
@@ -121,6 +121,7 @@ impl ParsedScript {
         let mut letters = text[part.clone()].chars();
         let letter = letters.next().unwrap_or_default();
         let end = at + letter.len_utf8();
+
         let expands = matches!(quoting, Quoting::Bare | Quoting::Double);
         if expands
             && let Some(inside) = self.substitution(text, at)
@@ -131,6 +132,7 @@ impl ParsedScript {
             self.substitutions.push(inside);
             return ('$', span);
         }
+
         match (letter, letters.next()) {
             ('\\', Some(next)) if quoting.escapes(next) => (next, at..end + next.len_utf8()),
             ('$', Some(next))
@@ -151,6 +153,7 @@ impl ParsedScript {
             [b'$', b'\'', ..] => (Quoting::DollarSingle, at + 2),
             _ => return None,
         };
+
         let rest = &text[start..];
         let unescaped = |quote| Some(start + find_unescaped(quote, rest)?);
         let end = match quoting {
@@ -198,11 +201,13 @@ impl Word {
     /// Returns the span of the script that stands for a part of the value, which must not be empty.
     /// If the part is the rest of the word, as in `--password='a b'`, its own quotes belong to it.
     pub(super) fn span_of(&self, part: &Range<usize>) -> Range<usize> {
-        let (first, last) = (&self.origins[part.start], &self.origins[part.end - 1]);
+        let first = &self.origins[part.start];
+        let last = &self.origins[part.end - 1];
         let is_rest = part.end == self.value.len();
         let opens_quotation = self.origins[..part.start]
             .last()
             .is_some_and(|before| before.quotation != first.quotation);
+
         match first.quotation {
             Some(start) if is_rest && opens_quotation => start..self.span.end,
             None if is_rest => first.span.start..self.span.end,
@@ -222,6 +227,12 @@ impl Quoting {
     }
 }
 
+/// Returns whether an offset is in one of the spans, which must be in order.
+fn encloses(spans: &[Range<usize>], at: usize) -> bool {
+    let next = spans.partition_point(|span| span.end <= at);
+    spans.get(next).is_some_and(|span| span.contains(&at))
+}
+
 fn is_separator(letter: char) -> bool {
     letter.is_whitespace() || ";|&()<>".contains(letter)
 }
@@ -235,11 +246,13 @@ fn ends_command(text: &str, at: usize) -> bool {
 
 fn find_unescaped(quote: char, text: &str) -> Option<usize> {
     let mut letters = text.char_indices();
-    loop {
-        match letters.next()? {
-            (at, letter) if letter == quote => return Some(at),
-            (_, '\\') => drop(letters.next()),
-            _ => {}
+    while let Some((at, letter)) = letters.next() {
+        if letter == quote {
+            return Some(at);
+        }
+        if letter == '\\' {
+            letters.next();
         }
     }
+    None
 }

@@ -8,11 +8,13 @@ pub(crate) type Secrets = Vec<Range<usize>>;
 /// Returns a text with one `***` in place of each run of secrets.
 pub(super) fn replace(text: &str, mut secrets: Secrets) -> String {
     secrets.sort_by_key(|secret| secret.start);
+
     let mut shown = String::new();
     let mut copied_until = 0;
     for secret in secrets {
         if shown.is_empty() || secret.start > copied_until {
-            shown.extend([&text[copied_until..secret.start], "***"]);
+            shown += &text[copied_until..secret.start];
+            shown += "***";
         }
         copied_until = copied_until.max(secret.end);
     }
@@ -21,6 +23,8 @@ pub(super) fn replace(text: &str, mut secrets: Secrets) -> String {
 
 /// Returns where the secrets of a part are in the whole text, in which the part begins at `offset`.
 pub(super) fn shifted(secrets: Secrets, offset: usize) -> Secrets {
-    let shift = |secret: Range<usize>| secret.start + offset..secret.end + offset;
-    secrets.into_iter().map(shift).collect()
+    secrets
+        .into_iter()
+        .map(|secret| secret.start + offset..secret.end + offset)
+        .collect()
 }
