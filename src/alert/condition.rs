@@ -6,7 +6,7 @@ use super::inhibit::maintenance;
 use super::legacy;
 use super::memory::Causes;
 use super::notification::Alert;
-use crate::health::{AlertSeverity, Alerting, DiagnosisKind, Facts, Overview};
+use crate::health::{AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts, Overview};
 use crate::lock::{Holder, Key, State};
 use crate::schedule::is_usual;
 
@@ -43,45 +43,33 @@ impl KeyCondition {
             return Self::without_diagnosis(facts);
         };
         let kind = diagnosis.kind;
-        if let Some(restore) = causes.restore.filter(|it| it.inhibits(kind, facts)) {
+
+        if let Some(restore) = causes.restore
+            && restore.inhibits(kind, facts)
+        {
             return Self::Restored(Alert {
                 restore_noticed: Some(restore.noticed),
                 ..Alert::new(restore.diagnosis(kind, facts))
             });
         }
-        let may_recover = facts
-            .schedule
-            .is_some_and(|state| state.job.may_recover_within_grace());
-        // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
-        let may_run_again = facts.host_of_only_run().is_none();
-        let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
-        if kind == DiagnosisKind::Failing && may_run_again && (may_recover || may_be_taken_over) {
+        if kind == DiagnosisKind::Failing && may_recover_from_failure(facts) {
             return Self::Undecided;
         }
         if let Some(planned) = maintenance::diagnosis(kind, facts) {
-            let mut alert = Alert::planned(planned);
-            // A restored backup may still contain the lease of a run that later succeeded.
-            if (causes.restore).is_some_and(|it| it.inhibits(DiagnosisKind::HostDied, facts)) {
-                return Self::Paused(alert);
-            }
-            // The block hides the diagnosis of a run that has ended badly before or during the block.
-            alert.diagnosis.headline += if facts.has_dead_run() {
-                ", and its last run was interrupted"
-            } else if facts.has_failed() {
-                ", and its last run has failed"
-            } else {
-                return Self::Paused(alert);
-            };
-            alert.severity = AlertSeverity::Critical;
-            return Self::Paused(alert);
+            return Self::Paused(maintenance_alert(planned, facts, causes));
         }
+
         let mut restated = match causes.outage.filter(|it| it.inhibits(kind, facts)) {
             Some(outage) if outage.may_recover(facts) => return Self::Undecided,
             Some(outage) => outage.restate(diagnosis, facts),
             None => diagnosis.clone(),
         };
-        restated.is_warning |= kind == DiagnosisKind::Stuck
-            && (causes.restore).is_some_and(|it| it.has_taken_grace_of_stuck_run(facts));
+        if kind == DiagnosisKind::Stuck
+            && let Some(restore) = causes.restore
+            && restore.has_taken_grace_of_stuck_run(facts)
+        {
+            restated.is_warning = true;
+        }
         Self::Firing(Alert {
             output: overview.output_for(key, diagnosis).cloned(),
             ..Alert::new(restated)
@@ -132,6 +120,7 @@ impl KeyCondition {
         if !facts.is_held() || is_running_service(facts) {
             return Self::Well;
         }
+
         if facts.has_failed() {
             Self::Undecided
         } else if facts.is_due() || was_edited_during_run(facts) {
@@ -140,6 +129,38 @@ impl KeyCondition {
             Self::Well
         }
     }
+}
+
+/// Returns whether a job that has failed may still succeed within its `--grace`, or on the next host.
+fn may_recover_from_failure(facts: Facts<'_>) -> bool {
+    let is_within_grace = facts
+        .schedule
+        .is_some_and(|state| state.job.may_recover_within_grace());
+    // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
+    let may_run_again = facts.host_of_only_run().is_none();
+    let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
+    may_run_again && (is_within_grace || may_be_taken_over)
+}
+
+fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -> Alert {
+    let mut alert = Alert::planned(planned);
+
+    // A restored backup may still contain the lease of a run that later succeeded.
+    if let Some(restore) = causes.restore
+        && restore.inhibits(DiagnosisKind::HostDied, facts)
+    {
+        return alert;
+    }
+
+    // The block hides the diagnosis of a run that has ended badly before or during the block.
+    if facts.has_dead_run() {
+        alert.diagnosis.headline += ", and its last run was interrupted";
+        alert.severity = AlertSeverity::Critical;
+    } else if facts.has_failed() {
+        alert.diagnosis.headline += ", and its last run has failed";
+        alert.severity = AlertSeverity::Critical;
+    }
+    alert
 }
 
 /// Returns whether the schedule was edited during the current run. The job then has no open due
@@ -166,23 +187,28 @@ fn is_being_handed_over(facts: Facts<'_>) -> bool {
 /// Returns whether a host has just failed to find or execute the job's program. The key's queue
 /// does not show the other hosts while they let a preferred host go first.
 fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
-    facts.schedule.is_some_and(|state| {
-        let job = &state.job;
-        let failure = job
-            .records
-            .last_failure()
-            .filter(|it| it.was_not_executed());
-        // If `alert` always starts together with the job, every failure that it sees is new.
-        failure.is_some_and(|it| job.now.since(it.at) < TAKEOVER) && !job.is_overdue()
-    })
+    let Some(job) = facts.schedule.map(|state| &state.job) else {
+        return false;
+    };
+    let Some(failure) = job.records.last_failure() else {
+        return false;
+    };
+
+    // If `alert` always starts together with the job, every failure that it sees is new.
+    failure.was_not_executed() && job.now.since(failure.at) < TAKEOVER && !job.is_overdue()
 }
 
 /// A job without a schedule may never end. Once it has run for hours, and for much longer than the
 /// run that failed, the job has got past that fault.
 fn is_running_service(facts: Facts<'_>) -> bool {
+    if facts.schedule.is_some() {
+        return false;
+    }
+
     let last_length = facts.past.last.as_ref().map(|run| run.held);
-    let has_lasted = |run: &Holder| run.held >= SERVICE_PROVEN && !is_usual(run.held, last_length);
-    facts.schedule.is_none() && facts.oldest_row(Holder::is_running).is_some_and(has_lasted)
+    facts
+        .oldest_row(Holder::is_running)
+        .is_some_and(|run| run.held >= SERVICE_PROVEN && !is_usual(run.held, last_length))
 }
 
 fn is_worth_an_alert(kind: DiagnosisKind, facts: Facts<'_>) -> bool {

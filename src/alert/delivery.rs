@@ -51,6 +51,7 @@ impl Round {
     fn send_store_down(&mut self, down: &StoreDown, io: &mut impl Effects) -> Result<(), Error> {
         io.deliver(&Report::StoreDown(down))?;
         self.memory.is_outage_planned = matches!(down.maintenance, Some(Maintenance::Until(_)));
+
         // If the outage mark were set but the memory not saved, the host would stay silent when the
         // maintenance ends.
         if io.save_memory(&self.memory) || !self.memory.is_outage_planned {
@@ -61,6 +62,7 @@ impl Round {
 
     fn send_changes(&mut self, changes: &Changes, io: &mut impl Effects) -> Result<(), Error> {
         let mut stored = changes.stored.clone();
+
         // A store that is read-only or full still answers, so only a write can end an outage.
         if self.is_outage_pending() {
             let slot = stored.ledger.ensure_first_page();
@@ -70,21 +72,21 @@ impl Round {
             // Each host sends its own `store-up`, and the hosts need not wait for each other.
             io.unlock();
         }
+
         // If the store fails between two batches, the recipient still gets the rest.
         let mut is_recording = true;
-        for batch in io.batches(&changes.updates, self.down_since.is_some().into()) {
+        let room_for_store_up = usize::from(self.down_since.is_some());
+        for batch in io.batches(&changes.updates, room_for_store_up) {
             if is_recording {
-                let attempts = batch
-                    .iter()
-                    .filter_map(|it| Some((&it.key, it.entry_meanwhile.as_ref()?)));
-                let slots = stored.ledger.update(attempts);
-                let written = self.write_pages(&stored.ledger, slots, io);
+                let written = self.record_attempt(batch, &mut stored, io);
                 // After a failed write the message is still worth delivering, unless it has `store-up`.
                 if self.down_since.is_some() {
                     written?;
                 }
             }
+
             let has_sent = self.deliver(batch, io)?;
+
             if is_recording
                 && !changes.is_up_to_date
                 && let Err(error) = self.record(batch, &mut stored, io)
@@ -95,21 +97,37 @@ impl Round {
                 }
             }
         }
+
         if is_recording {
             self.memory.last_report = Some(changes.read_at);
         }
         Ok(())
     }
 
+    /// Writes each [`KeyUpdate::entry_meanwhile`] of a batch that is about to be delivered.
+    fn record_attempt(
+        &self,
+        batch: &[KeyUpdate],
+        stored: &mut StoredLedger,
+        io: &mut impl Effects,
+    ) -> Result<(), Error> {
+        let entries = batch
+            .iter()
+            .filter_map(|update| Some((&update.key, update.entry_meanwhile.as_ref()?)));
+        let slots = stored.ledger.update(entries);
+        self.write_pages(&stored.ledger, slots, io)
+    }
+
     /// Returns whether there was anything to send.
     fn deliver(&mut self, batch: &[KeyUpdate], io: &mut impl Effects) -> Result<bool, Error> {
-        let outage = self.memory.outage.iter();
+        let outage = &self.memory.outage;
         let store_up = self.down_since.map(|down_since| StoreUp {
             down_since,
-            jobs: outage.clone().flat_map(|it| it.jobs()).collect(),
-            unscheduled: outage.flat_map(|it| it.unscheduled()).collect(),
+            jobs: outage.iter().flat_map(|it| it.jobs()).collect(),
+            unscheduled: outage.iter().flat_map(|it| it.unscheduled()).collect(),
         });
         io.deliver(&Report::Changes(store_up, batch))?;
+
         let has_ended_outage = self.down_since.take().is_some();
         if has_ended_outage {
             io.set_outage_mark(None);
@@ -125,36 +143,39 @@ impl Round {
         stored: &mut StoredLedger,
         io: &mut impl Effects,
     ) -> Result<(), Error> {
+        let entries = batch.iter().map(|update| (&update.key, &update.entry));
         let mut slots = std::mem::take(&mut stored.outdated);
-        slots.extend(
-            stored
-                .ledger
-                .update(batch.iter().map(|it| (&it.key, &it.entry))),
-        );
+        slots.extend(stored.ledger.update(entries));
         self.write_pages(&stored.ledger, slots, io)?;
+
         for update in batch {
-            let (key, to) = (&update.key, &self.recipient);
             self.memory.incidents.note_sent(update);
-            self.memory.note_unserved(key, &update.entry);
-            if update.has_suspicion() {
-                io.amend(key, &|rows, now| {
-                    records::mark_suspicion_notified(rows, to, now)
-                })?;
-            }
-            if let Some(last) = update.last_restart {
-                io.amend(key, &|rows, now| {
-                    records::mark_restarts_notified(rows, to, last, now)
-                })?;
-            }
-            if update.has_unnoted_block {
-                io.amend(key, &schedule::note_block)?;
-            }
-            // This takes the miss off the list of `status`.
-            if let Some(last) = update.last_miss {
-                io.amend(key, &|rows, now| {
-                    records::mark_gap_notified(rows, last, now)
-                })?;
-            }
+            self.memory.note_unserved(&update.key, &update.entry);
+            self.record_with_job(update, io)?;
+        }
+        Ok(())
+    }
+
+    fn record_with_job(&self, update: &KeyUpdate, io: &mut impl Effects) -> Result<(), Error> {
+        let key = &update.key;
+        if update.has_suspicion() {
+            io.amend(key, &|rows, now| {
+                records::mark_suspicion_notified(rows, &self.recipient, now)
+            })?;
+        }
+        if let Some(last) = update.last_restart {
+            io.amend(key, &|rows, now| {
+                records::mark_restarts_notified(rows, &self.recipient, last, now)
+            })?;
+        }
+        if update.has_unnoted_block {
+            io.amend(key, &schedule::note_block)?;
+        }
+        // This takes the miss off the list of `status`.
+        if let Some(last) = update.last_miss {
+            io.amend(key, &|rows, now| {
+                records::mark_gap_notified(rows, last, now)
+            })?;
         }
         Ok(())
     }

@@ -40,11 +40,13 @@ impl OpenIncidents {
             let key = Key::from_store(key.clone());
             incident.is_forgotten |= is_restore_new;
             incident.has_had_schedule |= overview.schedule_of(&key).is_some();
+
             let is_known = known
                 .get(&key)
                 .is_some_and(|entry| entry.sent_at() >= incident.at);
             incident.is_forgotten && !is_known
         });
+
         for (key, entry) in known {
             self.open(key, entry);
         }
@@ -70,14 +72,18 @@ impl OpenIncidents {
     }
 
     pub(super) fn forgotten_keys(&self) -> impl Iterator<Item = Key> {
-        let forgotten = self.0.iter().filter(|(_, incident)| incident.is_forgotten);
-        forgotten.map(|(key, _)| Key::from_store(key.clone()))
+        self.0
+            .iter()
+            .filter(|(_, incident)| incident.is_forgotten)
+            .map(|(key, _)| Key::from_store(key.clone()))
     }
 
     /// Puts a forgotten incident back into a key's entry, once it can end.
     pub(super) fn recall(&self, facts: Facts<'_>, mut entry: LedgerEntry) -> LedgerEntry {
-        let incident = self.0.get(facts.key.as_str());
-        if let Some(incident) = incident.filter(|it| it.is_forgotten && it.is_over(facts)) {
+        if let Some(incident) = self.0.get(facts.key.as_str())
+            && incident.is_forgotten
+            && incident.is_over(facts)
+        {
             entry.open(&incident.trouble, incident.at);
         }
         entry

@@ -46,6 +46,7 @@ impl Incident<'_> {
         // long ago.
         legacy::keep_critical(sent, &mut new);
         self.note_trouble(&mut new);
+
         let was_warning = matches!(
             sent,
             Sent::Warning(_) | Sent::Restore(_) | Sent::Firing(Some(DiagnosisKind::Mismatch))
@@ -53,6 +54,7 @@ impl Incident<'_> {
         let is_worse = Some(new.severity) > sent.severity();
         let has_changed = self.is_other_kind(&new)
             && (is_worse || !flapping::alternates(&self.entry, new.kind(), self.now));
+
         if self.is_beginning() || (was_warning && new.is_critical()) || has_changed {
             self.notify(new);
         } else {
@@ -63,6 +65,7 @@ impl Incident<'_> {
     /// A restore is sent once, whichever diagnoses it causes.
     fn follow_restore(&mut self, mut new: Alert) {
         self.note_trouble(&mut new);
+
         let is_known = matches!(Sent::of(&self.entry), Sent::Restore(_))
             || legacy::may_have_sent_restore(&self.entry, &new);
         if self.is_beginning() || !is_known {
@@ -81,6 +84,7 @@ impl Incident<'_> {
             }
             return;
         }
+
         let is_blocked = new.kind() == DiagnosisKind::Blocked;
         let is_news = match sent {
             Sent::Nothing => true,
@@ -91,6 +95,7 @@ impl Incident<'_> {
                 is_blocked && self.is_other_kind(&new)
             }
         };
+
         // Version 0.2.2 would end maintenance at once, even if it is held open.
         if is_news && !legacy::overlooks_open_due_time(self.facts) {
             self.announce(new);
@@ -100,6 +105,7 @@ impl Incident<'_> {
     /// The key has no trouble now, so its incident may be over.
     fn follow_recovery(&mut self, is_running: bool, has_new_gap: bool) {
         let sent = Sent::of(&self.entry);
+
         // New times, a longer grace, or a lease that is gone may leave a job that is merely due.
         let is_merely_due = sent
             .kind()
@@ -110,9 +116,12 @@ impl Incident<'_> {
         if awaits_success || legacy::would_contradict_recovery(sent, self.facts) {
             return;
         }
+
         if sent == Sent::Nothing {
-            return self.send_unconfirmed_incident();
+            self.send_unconfirmed_incident();
+            return;
         }
+
         // A run in progress has no result yet. But if `alert` and the job always start together,
         // no round sees anything else, and the incident needs an end. A new gap proves a success.
         let awaits_result =
@@ -151,8 +160,9 @@ impl Incident<'_> {
 
     /// Returns whether a run has succeeded since the last message.
     fn has_succeeded_since(&self) -> bool {
-        let success = self.facts.success();
-        success.is_some_and(|run| run.at >= self.entry.sent_at())
+        self.facts
+            .success()
+            .is_some_and(|run| run.at >= self.entry.sent_at())
     }
 
     /// Returns whether an idle job is next due in more than a day.
@@ -163,7 +173,8 @@ impl Incident<'_> {
 
     /// Returns whether a person has ended the trouble, with `dblock retire` or `dblock resolve`.
     fn is_closed(&self) -> bool {
-        let (facts, past) = (self.facts, self.facts.past);
+        let facts = self.facts;
+        let past = facts.past;
         let is_unknown = facts.rows.is_empty() && past.last.is_none() && past.success.is_none();
         let has_lost_schedule =
             facts.schedule.is_none() && (self.entry.had_schedule() || is_unknown);
@@ -214,6 +225,7 @@ impl Incident<'_> {
             None if is_maintenance || is_warning => SentAs::Downgraded,
             None => SentAs::Usual,
         };
+
         let shared_kind = legacy::shared_kind(kind, self.facts);
         self.entry.open(shared_kind.name(), self.now);
         self.entry
@@ -231,22 +243,20 @@ impl Incident<'_> {
             Sent::Warning(Some(kind)) | Sent::Restore(Some(kind)) => (kind, true),
             _ => return,
         };
+
         if flapping::is_flapping(&self.entry) {
-            let (since, flaps) = (
-                self.facts.time(stable_since),
-                flapping::describe(&self.entry),
-            );
+            let since = self.facts.time(stable_since);
+            let flaps = flapping::describe(&self.entry);
             let headline = format!("it has been well since {since}, but {flaps}");
-            self.remind_if_due(Alert::new(
-                self.see_status(kind, &headline).warning_if(is_warning),
-            ));
+            let diagnosis = self.see_status(kind, &headline).warning_if(is_warning);
+            self.remind_if_due(Alert::new(diagnosis));
         }
     }
 
     fn recover(&mut self) {
         self.entry.note_stable(self.now);
-        if let Some(from) = self.entry.last_sent().map(|(name, _)| name.to_owned()) {
-            self.send_recovery(from);
+        if let Some((trouble, _)) = self.entry.last_sent() {
+            self.send_recovery(trouble.to_owned());
         }
     }
 
@@ -254,13 +264,16 @@ impl Incident<'_> {
     /// beginning could be delivered. Without such an incident, nothing is sent.
     fn send_unconfirmed_incident(&mut self) {
         let Some(kind) = self.entry.unconfirmed().and_then(DiagnosisKind::named) else {
-            return self.entry.set_unconfirmed(None);
+            self.entry.set_unconfirmed(None);
+            return;
         };
+
         let headline = "that is over, but the message about it may not have arrived";
         self.notifications.push(Notification::Trouble(Alert {
             severity: AlertSeverity::Warning,
             ..Alert::new(self.see_status(kind, headline))
         }));
+
         self.entry.restart_stable_time(self.now);
         self.send_recovery(kind.to_string());
     }
@@ -271,6 +284,7 @@ impl Incident<'_> {
             self.entry.note_kind(&from);
         }
         self.entry.close();
+
         let sent_at = self.entry.sent_at();
         self.notifications.push(Notification::Recovered {
             from,
@@ -287,11 +301,14 @@ impl Incident<'_> {
     /// Forgets an incident that has ended, so that the next trouble does not count as flapping.
     pub(super) fn forget_if_finished(&mut self) {
         let entry = &self.entry;
-        let is_long_ago = |stable_since| self.now.since(stable_since) >= MEMORY;
-        let is_finished = entry.kinds_sent() == 0
-            || entry.stable_since().is_none_or(is_long_ago)
-            || self.is_closed();
-        if is_finished && entry.open_incident().is_none() && entry.unconfirmed().is_none() {
+        if entry.open_incident().is_some() || entry.unconfirmed().is_some() {
+            return;
+        }
+
+        let ended_long_ago = entry
+            .stable_since()
+            .is_none_or(|since| self.now.since(since) >= MEMORY);
+        if entry.kinds_sent() == 0 || ended_long_ago || self.is_closed() {
             self.entry.forget_details();
         }
     }

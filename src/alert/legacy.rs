@@ -32,10 +32,11 @@ pub(super) fn would_contradict_change(sent: Sent, facts: Facts<'_>) -> bool {
     match (sent.kind(), facts.schedule) {
         (Some(DiagnosisKind::Stuck), _) => is_called_stuck(facts),
         (Some(DiagnosisKind::NotTried), Some(state)) => {
-            let (edit, failed_at) = (state.job.records.overdue_edit(), state.job.failed_at());
-            edit.zip(failed_at)
-                .is_some_and(|(edit, failed_at)| failed_at <= edit.at)
-                && !facts.is_held()
+            let Some(edit) = state.job.records.overdue_edit() else {
+                return false;
+            };
+            let failed_before_edit = state.job.failed_at().is_some_and(|at| at <= edit.at);
+            failed_before_edit && !facts.is_held()
         }
         _ => false,
     }
@@ -50,12 +51,13 @@ pub(super) fn would_contradict_recovery(sent: Sent, facts: Facts<'_>) -> bool {
 /// Version 0.2.2 takes a resolution for a success at that moment. So it overlooks a due time that
 /// `dblock resolve` has left open, and sees no trouble until the next one is overdue too.
 pub(super) fn overlooks_open_due_time(facts: Facts<'_>) -> bool {
-    facts.schedule.is_some_and(|state| {
-        let job = &state.job;
-        let resolved_at = job.records.resolution.as_ref().map(|it| it.at);
-        resolved_at
-            .is_some_and(|at| job.due_at() <= at && job.is_overdue() && !job.was_due_after(at))
-    })
+    let Some(job) = facts.schedule.map(|state| &state.job) else {
+        return false;
+    };
+    let Some(resolution) = &job.records.resolution else {
+        return false;
+    };
+    job.due_at() <= resolution.at && job.is_overdue() && !job.was_due_after(resolution.at)
 }
 
 /// A critical incident never becomes a warning, because version 0.2.2 would raise it again each time.

@@ -62,9 +62,11 @@ impl HostMemory {
         if !self.lineage.is_empty() || !self.successes.is_empty() {
             return None;
         }
-        let others = others().into_iter();
-        let related = others.filter(|(_, other)| other.lineage.includes(overview));
-        related.max_by_key(|(_, other)| other.last_report)
+
+        others()
+            .into_iter()
+            .filter(|(_, other)| other.lineage.includes(overview))
+            .max_by_key(|(_, other)| other.last_report)
     }
 
     /// Records what the store shows now. If this read ends an outage, `down_since` is when the
@@ -80,7 +82,9 @@ impl HostMemory {
             let outage = Outage::new(overview, known, (last_seen, noticed), now);
             self.outage = Some(outage.joined_to(self.outage.take()));
         }
+
         self.lineage.follow(overview);
+
         for (key, entry) in known {
             self.note_unserved(key, entry);
         }
@@ -89,17 +93,23 @@ impl HostMemory {
                 .schedule_of(&Key::from_store(key.clone()))
                 .is_some()
         });
+
         let known_restore = self.last_restore();
+        self.follow_successes(overview, known);
+        let is_restore_new = self.last_restore() > known_restore;
+        self.incidents.follow(overview, known, is_restore_new);
+    }
+
+    fn follow_successes(&mut self, overview: &Overview, known: &BTreeMap<Key, LedgerEntry>) {
         // A job without a schedule has been retired, and is forgotten.
         let mut before = std::mem::take(&mut self.successes);
         for state in &overview.schedules {
             let key = state.job.key();
-            let seen = SeenSuccess::after(before.remove(key.as_str()), state, known.get(key));
-            self.successes
-                .extend(seen.map(|seen| (key.to_string(), seen)));
+            let seen_before = before.remove(key.as_str());
+            if let Some(seen) = SeenSuccess::after(seen_before, state, known.get(key)) {
+                self.successes.insert(key.to_string(), seen);
+            }
         }
-        self.incidents
-            .follow(overview, known, self.last_restore() > known_restore);
     }
 
     pub(super) fn note_unserved(&mut self, key: &Key, entry: &LedgerEntry) {
@@ -114,8 +124,11 @@ impl HostMemory {
 
     /// Returns when the store was last found to have lost a success that still matters.
     fn last_restore(&self) -> Option<StoreTime> {
-        let restores = self.successes.values().filter_map(SeenSuccess::restore);
-        restores.map(|restore| restore.noticed).max()
+        self.successes
+            .values()
+            .filter_map(SeenSuccess::restore)
+            .map(|restore| restore.noticed)
+            .max()
     }
 
     /// Returns how far back to look for failures that the recipient does not know of.
@@ -128,24 +141,26 @@ impl HostMemory {
     }
 
     pub(super) fn causes(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Causes<'_> {
-        let seen_here = self
-            .successes
-            .get(facts.key.as_str())
-            .and_then(SeenSuccess::restore);
-        let seen_elsewhere = match entry.last_sent() {
-            Some((_, SentAs::Restore(noticed))) => Some(Restore::seen_elsewhere(noticed)),
-            _ => None,
-        };
-        // A job without a schedule has no success to lose, so only other jobs can reveal a restore.
-        let of_other_jobs = || {
-            self.last_restore()
-                .filter(|_| facts.schedule.is_none())
-                .map(Restore::seen_elsewhere)
-        };
         Causes {
             outage: self.outage.as_ref(),
-            restore: seen_here.or(seen_elsewhere).or_else(of_other_jobs),
+            restore: self.restore_of(facts, entry),
         }
+    }
+
+    fn restore_of(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Option<Restore<'_>> {
+        if let Some(seen) = self.successes.get(facts.key.as_str())
+            && let Some(restore) = seen.restore()
+        {
+            return Some(restore);
+        }
+        if let Some((_, SentAs::Restore(noticed))) = entry.last_sent() {
+            return Some(Restore::seen_elsewhere(noticed));
+        }
+        // A job without a schedule has no success to lose, so only other jobs can reveal a restore.
+        if facts.schedule.is_none() {
+            return self.last_restore().map(Restore::seen_elsewhere);
+        }
+        None
     }
 }
 

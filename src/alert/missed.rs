@@ -25,7 +25,9 @@ impl NewGap {
     /// Finds the gap, and counts lost due times as trouble for `flapping.rs`: a job that fails and
     /// recovers between two rounds leaves no other trace.
     pub(super) fn observe(incident: &mut Incident<'_>) -> Option<Self> {
-        let (facts, entry) = (incident.facts, &mut incident.entry);
+        let facts = incident.facts;
+        let entry = &mut incident.entry;
+
         let Some((schedule, missed)) = facts.schedule.and_then(|it| Some((it, it.missed()?)))
         else {
             entry.set_sent_misses(None);
@@ -35,16 +37,19 @@ impl NewGap {
         if missed.last == last_sent {
             return None;
         }
+
         let ended = schedule.job.next_due(missed.last).min(schedule.job.since());
         let kind = match facts.resolution() {
             Some((resolved_at, _)) if resolved_at >= ended => MissKind::Harmless,
             _ => schedule.kind_of_gaps_after(last_sent),
         };
+
         let was_flapping = flapping::is_flapping(entry);
         if kind == MissKind::Lost && entry.stable_since().is_some_and(|since| since < ended) {
             flapping::note_trouble(entry, facts, missed.first);
             entry.restart_stable_time(ended);
         }
+
         Some(Self {
             missed,
             kind,
@@ -58,6 +63,7 @@ impl NewGap {
         let is_open = incident.entry.open_incident().is_some();
         // A gap can always join another notification about its key.
         let is_alone = incident.notifications.is_empty();
+
         let mut diagnosis = self.describe(incident);
         match self.kind {
             MissKind::Harmless => {}
@@ -69,50 +75,65 @@ impl NewGap {
                     .push(Notification::Missed(Alert::planned(diagnosis)));
             }
             MissKind::Lost if is_alone && !self.is_worth_a_message(incident) => return None,
-            MissKind::Lost => {
-                diagnosis = self.with_cause(diagnosis, incident);
-                incident.entry.note_kind(DiagnosisKind::Missed.name());
-                if !is_open {
-                    incident.entry.set_sent_at(incident.now);
-                    incident.entry.note_stable(self.ended);
-                    if !flapping::is_stable(&incident.entry, incident.now) {
-                        diagnosis.headline += "; while that goes on, it is summed up once a day";
-                    }
-                }
-                incident
-                    .notifications
-                    .push(Notification::Missed(Alert::new(diagnosis)));
-            }
+            MissKind::Lost => self.notify_lost(diagnosis, incident),
         }
+
         incident
             .entry
             .set_sent_misses(Some((self.missed.last, self.missed.total)));
         Some(self.missed.last)
     }
 
-    /// Returns whether lost due times get a message of their own.
-    fn is_worth_a_message(&self, Incident { entry, now, .. }: &Incident<'_>) -> bool {
-        match Sent::of(entry) {
-            // The recipient knows that the job does not succeed.
-            sent if sent.is_critical() => false,
-            _ if !entry.has_sent(DiagnosisKind::Missed.name()) => true,
-            Sent::Nothing => {
-                // A recipient that knows of nothing but one gap has to learn that more have followed.
-                let is_second_gap = !self.was_flapping && entry.kinds_sent() == 1;
-                is_second_gap
-                    || flapping::is_stable(entry, *now)
-                    || now.since(entry.sent_at()) >= REMINDER
+    fn notify_lost(&self, diagnosis: Diagnosis, incident: &mut Incident<'_>) {
+        let is_open = incident.entry.open_incident().is_some();
+        let mut diagnosis = self.with_cause(diagnosis, incident);
+
+        incident.entry.note_kind(DiagnosisKind::Missed.name());
+        if !is_open {
+            incident.entry.set_sent_at(incident.now);
+            incident.entry.note_stable(self.ended);
+            if !flapping::is_stable(&incident.entry, incident.now) {
+                diagnosis.headline += "; while that goes on, it is summed up once a day";
             }
-            _ => false,
         }
+
+        incident
+            .notifications
+            .push(Notification::Missed(Alert::new(diagnosis)));
+    }
+
+    /// Returns whether lost due times get a message of their own.
+    fn is_worth_a_message(&self, incident: &Incident<'_>) -> bool {
+        let entry = &incident.entry;
+        let sent = Sent::of(entry);
+        if sent.is_critical() {
+            // The recipient knows that the job does not succeed.
+            return false;
+        }
+        if !entry.has_sent(DiagnosisKind::Missed.name()) {
+            return true;
+        }
+        if sent != Sent::Nothing {
+            return false;
+        }
+
+        // A recipient that knows of nothing but one gap has to learn that more have followed.
+        let is_second_gap = !self.was_flapping && entry.kinds_sent() == 1;
+        is_second_gap
+            || flapping::is_stable(entry, incident.now)
+            || incident.now.since(entry.sent_at()) >= REMINDER
     }
 
     fn with_cause(&self, mut diagnosis: Diagnosis, incident: &Incident<'_>) -> Diagnosis {
-        let (Causes { outage, restore }, facts) = (incident.causes, incident.facts);
+        let Causes { outage, restore } = incident.causes;
+        let facts = incident.facts;
+
         if let Some(restated) = restore.and_then(|it| it.diagnosis_of_gap(self.missed, facts)) {
             return restated;
         }
-        if let Some(outage) = outage.filter(|it| it.has_caused_gap(facts, self.missed)) {
+        if let Some(outage) = outage
+            && outage.has_caused_gap(facts, self.missed)
+        {
             diagnosis.headline += &format!("; {}", outage.describe(facts.now));
         }
         diagnosis
@@ -122,6 +143,7 @@ impl NewGap {
         let (_, total_sent) = incident.entry.sent_misses().unwrap_or_default();
         let unsent = self.missed.total.saturating_sub(total_sent);
         let in_earlier_gaps = unsent.saturating_sub(self.missed.count);
+
         let mut diagnosis = describe_misses(self.missed, incident.facts);
         if in_earlier_gaps > 0 {
             diagnosis.headline += &format!(", and at {in_earlier_gaps} before that");

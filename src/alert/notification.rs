@@ -173,21 +173,28 @@ impl KeyUpdate {
     /// suspicion or the restart in this update.
     pub(super) fn is_still_unsent(&self, state: &ScheduleState, recipient: &Key) -> bool {
         let suspicion = state.advice().suspicion();
-        let is_unsent_restart = |due| {
-            let mut restarts = state.job.records.restarts().into_iter();
-            restarts.any(|restart| restart.due == due && restart.is_unsent_to(recipient))
+        if self.has_suspicion() && !suspicion.is_some_and(|it| it.is_unsent_to(recipient)) {
+            return false;
+        }
+
+        let Some(due) = self.last_restart else {
+            return true;
         };
-        (!self.has_suspicion() || suspicion.is_some_and(|it| it.is_unsent_to(recipient)))
-            && self.last_restart.is_none_or(is_unsent_restart)
+        let restarts = state.job.records.restarts();
+        restarts
+            .iter()
+            .any(|restart| restart.due == due && restart.is_unsent_to(recipient))
     }
 
     pub(super) fn has_recovery(&self) -> bool {
-        let mut notifications = self.notifications.iter();
-        notifications.any(|notification| matches!(notification, Notification::Recovered { .. }))
+        self.notifications
+            .iter()
+            .any(|notification| matches!(notification, Notification::Recovered { .. }))
     }
 
     pub(super) fn has_suspicion(&self) -> bool {
-        let mut notifications = self.notifications.iter();
-        notifications.any(|notification| matches!(notification, Notification::Suspected { .. }))
+        self.notifications
+            .iter()
+            .any(|notification| matches!(notification, Notification::Suspected { .. }))
     }
 }

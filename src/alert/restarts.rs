@@ -13,6 +13,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) 
     let Some(schedule) = facts.schedule else {
         return;
     };
+
     let mut restarts = schedule.job.records.restarts();
     restarts.retain(|restart| {
         restart.is_unsent_to(recipient) && is_recent(restart.due.taken_as_store_time(), schedule)
@@ -20,22 +21,24 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) 
     let Some(last) = restarts.last() else {
         return;
     };
+
     update.last_restart = Some(last.due);
-    let sentences = restarts
+    let problem = restarts
         .iter()
-        .map(|restart| sentences::restart(restart, facts.now));
-    let problem = Vec::from_iter(sentences).join("; ");
+        .map(|restart| sentences::restart(restart, facts.now))
+        .collect::<Vec<_>>()
+        .join("; ");
     update
         .notifications
         .push(Notification::Restarted { problem });
 
     // A recipient has one incident for each key, so the end of another trouble ends this one too.
     if update.entry.open_incident().is_none() && !update.has_recovery() {
-        let is_for_that_due_time = |at| at >= last.due.taken_as_store_time();
+        let due_at = last.due.taken_as_store_time();
         update.notifications.push(Notification::Recovered {
             resolution: None,
             from: Notification::RESTARTED.to_owned(),
-            success: facts.success().filter(|run| is_for_that_due_time(run.at)),
+            success: facts.success().filter(|run| run.at >= due_at),
         });
     }
 }

@@ -61,15 +61,15 @@ impl StoredLedger {
     /// Returns the keys whose history has to be read in full since their last scheduled success.
     pub(crate) fn histories_to_read(&self, overview: &Overview) -> Vec<(Key, Query)> {
         let mut entries = self.ledger.entries();
-        let with_query = |state: &ScheduleState| {
+        let mut queries = Vec::new();
+        for state in &overview.schedules {
             let key = state.job.key();
             let entry = entries.remove(key).unwrap_or_default();
-            Some((
-                key.clone(),
-                unserved::runs_to_read(overview.facts(key), &entry)?,
-            ))
-        };
-        overview.schedules.iter().filter_map(with_query).collect()
+            if let Some(query) = unserved::runs_to_read(overview.facts(key), &entry) {
+                queries.push((key.clone(), query));
+            }
+        }
+        queries
     }
 }
 
@@ -147,9 +147,17 @@ impl Round {
         if let Some(unread) = &overview.unread {
             return Err(StoreError::Unavailable(format!("cannot read {unread}")));
         }
-        let keys = overview.pasts.keys();
-        let unscheduled = keys.filter(|key| overview.schedule_of(key).is_none());
-        Ok(self.down_since.map(|_| unscheduled.cloned().collect()))
+        if self.down_since.is_none() {
+            return Ok(None);
+        }
+
+        let unscheduled = overview
+            .pasts
+            .keys()
+            .filter(|key| overview.schedule_of(key).is_none())
+            .cloned()
+            .collect();
+        Ok(Some(unscheduled))
     }
 
     /// Decides all that a round sends. `now` is this host's time; keys are judged by the store's.
@@ -159,28 +167,14 @@ impl Round {
                 overview,
                 stored,
                 in_use,
-            } => {
-                let (known, read_at) = (stored.ledger.entries(), stored.now);
-                // A job without a schedule is not in the overview while it is well.
-                let are_all_blocked = in_use.iter().all(|key| overview.is_blocked(key));
-                self.memory.maintenance_end =
-                    overview.end_of_general_block().filter(|_| are_all_blocked);
-                let outage = self.former_outage.or(self.down_since);
-                self.memory.observe(overview, &known, outage, read_at);
-                let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
-                Plan::Changes(Changes {
-                    is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),
-                    updates,
-                    read_at,
-                    stored,
-                })
-            }
+            } => self.plan_changes(overview, stored, in_use),
             Reading::StoreError(error, tick) => self.plan_outage(error, tick, now),
             Reading::BrokenSettings { error, is_terminal } => {
                 let is_usage = matches!(error, ConfigError::Usage(_));
                 if is_usage || is_terminal || self.down_since.is_some() {
                     return Plan::Silence;
                 }
+
                 // A missing password file stops this host's jobs as surely as a store that is down.
                 Plan::StoreDown(StoreDown {
                     since: now,
@@ -189,6 +183,29 @@ impl Round {
                 })
             }
         }
+    }
+
+    fn plan_changes(&mut self, overview: &Overview, stored: StoredLedger, in_use: &[Key]) -> Plan {
+        let known = stored.ledger.entries();
+        let read_at = stored.now;
+
+        // A job without a schedule is not in the overview while it is well.
+        let are_all_blocked = in_use.iter().all(|key| overview.is_blocked(key));
+        self.memory.maintenance_end = if are_all_blocked {
+            overview.end_of_general_block()
+        } else {
+            None
+        };
+        let down_since = self.former_outage.or(self.down_since);
+        self.memory.observe(overview, &known, down_since, read_at);
+
+        let updates = updates_for(&self.recipient, &known, overview, &self.memory, read_at);
+        Plan::Changes(Changes {
+            is_up_to_date: updates.is_empty() && stored.outdated.is_empty(),
+            updates,
+            read_at,
+            stored,
+        })
     }
 
     /// An outage is sent once, without reminders. Within maintenance of all watched jobs it is only
@@ -200,6 +217,7 @@ impl Round {
             // over. Undo that.
             self.memory.clone_from(&self.memory_at_start);
         }
+
         // An error such as a refused password will not pass by itself, and is sent at once.
         let may_pass = error.is_outage() && tick - first_tick < TOLERATED_OUTAGE;
         let end = self.memory.maintenance_end;
@@ -211,10 +229,10 @@ impl Round {
             Some(since) if has_outlasted => (since, end.map(Maintenance::Ended)),
             Some(_) => return Plan::Silence,
         };
-        let why = error.to_string();
+
         Plan::StoreDown(StoreDown {
             since,
-            why,
+            why: error.to_string(),
             maintenance,
         })
     }
@@ -237,16 +255,20 @@ impl Round {
         current: &StoredLedger,
         schedules: &[ScheduleState],
     ) -> bool {
-        let ledgers = [&changes.stored, current].map(|it| it.ledger.entries());
+        let entries_before = changes.stored.ledger.entries();
+        let entries_now = current.ledger.entries();
+
         changes.to_send().any(|update| {
             let key = &update.key;
-            let [before, now] = ledgers
-                .each_ref()
-                .map(|it| it.get(key).cloned().unwrap_or_default());
+            let before = entries_before.get(key).cloned().unwrap_or_default();
+            let now = entries_now.get(key).cloned().unwrap_or_default();
+            if !now.has_sent_the_same_as(&before) {
+                return true;
+            }
+
             let state = schedules.iter().find(|state| state.job.key() == key);
-            !now.has_sent_the_same_as(&before)
-                || (update.is_recorded_with_job()
-                    && !state.is_some_and(|state| update.is_still_unsent(state, &self.recipient)))
+            update.is_recorded_with_job()
+                && !state.is_some_and(|state| update.is_still_unsent(state, &self.recipient))
         })
     }
 }
@@ -268,9 +290,8 @@ impl Changes {
 
     /// Returns the keys whose own records show whether another host has sent their notifications.
     pub(crate) fn keys_to_read_again(&self) -> impl Iterator<Item = &Key> {
-        let updates = self
-            .to_send()
-            .filter(|update| update.is_recorded_with_job());
-        updates.map(|update| &update.key)
+        self.to_send()
+            .filter(|update| update.is_recorded_with_job())
+            .map(|update| &update.key)
     }
 }

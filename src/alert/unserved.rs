@@ -20,8 +20,10 @@ const SHORTEST_DAY: Duration = REMINDER.saturating_sub(Duration::from_secs(3600)
 
 pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>) {
     if facts.schedule.is_none() {
-        return update.entry.set_last_unserved(None);
+        update.entry.set_last_unserved(None);
+        return;
     }
+
     let entry = &update.entry;
     let found =
         settled_by_other_command(facts, entry).or_else(|| skipped_by_long_run(facts, entry));
@@ -46,34 +48,53 @@ pub(super) fn runs_to_read(facts: Facts<'_>, entry: &LedgerEntry) -> Option<Quer
 /// Returns the moment after which due times have had only successes without `--every`, if a warning about
 /// them would be the first in a day.
 fn unexplained_since(facts: Facts<'_>, entry: &LedgerEntry) -> Option<StoreTime> {
-    let (schedule, sent) = (facts.schedule?, entry.last_unserved().unwrap_or_default());
+    let schedule = facts.schedule?;
     if !schedule.job.has_known_command() {
         return None;
     }
 
-    let from = schedule.accounted_until()?.max(sent);
-    let last = schedule.settled_after(from)?.last;
-    (last.since(sent) >= SHORTEST_DAY && is_recent(last, schedule)).then_some(from)
+    let last_sent = entry.last_unserved().unwrap_or_default();
+    let from = schedule.accounted_until()?.max(last_sent);
+    let last_due = schedule.settled_after(from)?.last;
+    if last_due.since(last_sent) < SHORTEST_DAY || !is_recent(last_due, schedule) {
+        return None;
+    }
+    Some(from)
 }
 
 fn settled_by_other_command(
     facts: Facts<'_>,
     entry: &LedgerEntry,
 ) -> Option<(StoreTime, Diagnosis)> {
-    let (schedule, runs) = (facts.schedule?, &facts.past.since_scheduled_success);
+    let schedule = facts.schedule?;
     let job = &schedule.job;
-    let is_unscheduled = |run: &&Entry| run.grant.token > job.records.last_ended();
-    let last_success = runs.iter().rfind(|run| run.succeeded());
-    let other = &last_success.filter(is_unscheduled)?.claimant;
-    let mut leases = facts.rows.iter().filter(|row| row.is_running());
-    if leases.any(|row| !job.is_other_command(&row.claimant)) {
+    let runs = &facts.past.since_scheduled_success;
+
+    let last_success = runs.iter().rfind(|run| run.succeeded())?;
+    let other = &last_success.claimant;
+    let is_unscheduled = last_success.grant.token > job.records.last_ended();
+    // A lease of `dblock acquire` or of the library may have no command to compare.
+    if !is_unscheduled || other.command.is_empty() || !job.is_other_command(other) {
         return None;
     }
-    // Before the oldest entry that was read, the job may have succeeded too.
-    let oldest = runs.first().filter(|_| runs.len() == RUNS_MAX as usize);
-    let served = runs.iter().rfind(|run| job.is_served_by(run)).or(oldest);
+
+    let is_job_running = facts
+        .rows
+        .iter()
+        .any(|row| row.is_running() && !job.is_other_command(&row.claimant));
+    if is_job_running {
+        return None;
+    }
+
+    let mut served = runs.iter().rfind(|run| job.is_served_by(run));
+    if served.is_none() && runs.len() == RUNS_MAX as usize {
+        // Before the oldest entry that was read, the job may have succeeded too.
+        served = runs.first();
+    }
     let served_at = served.and_then(Entry::end_time).unwrap_or_default();
-    let missed = schedule.settled_after(unexplained_since(facts, entry)?.max(served_at))?;
+    let from = unexplained_since(facts, entry)?.max(served_at);
+    let missed = schedule.settled_after(from)?;
+
     let headline = format!(
         "the job itself had no success {}; another command has succeeded under its key: {}",
         missed_times(missed, facts.now),
@@ -81,18 +102,18 @@ fn settled_by_other_command(
     );
     let step = "unless that command has done its work, check why the job does not run";
     let diagnosis = Diagnosis::new(DiagnosisKind::Missed, &headline, step);
-    // A lease of `dblock acquire` or of the library may have no command to compare.
-    let differs = !other.command.is_empty() && job.is_other_command(other);
-    differs.then_some((missed.last, diagnosis))
+    Some((missed.last, diagnosis))
 }
 
 fn skipped_by_long_run(facts: Facts<'_>, entry: &LedgerEntry) -> Option<(StoreTime, Diagnosis)> {
     let schedule = facts.schedule?;
-    let due = schedule.skipped_due_time(!facts.is_held() && facts.waiters.is_empty())?;
-    let sent = entry.last_unserved().unwrap_or_default();
-    if due.since(sent) < REMEMBERED || !is_recent(due, schedule) {
+    let is_idle = !facts.is_held() && facts.waiters.is_empty();
+    let due = schedule.skipped_due_time(is_idle)?;
+    let last_sent = entry.last_unserved().unwrap_or_default();
+    if due.since(last_sent) < REMEMBERED || !is_recent(due, schedule) {
         return None;
     }
+
     let headline = format!(
         "it had no run for {}, because the run before was still going until {}. \
          This is said at most once a week",

@@ -9,7 +9,7 @@ use super::memory::{Causes, HostMemory};
 use super::missed::NewGap;
 use super::notification::{KeyUpdate, Notification};
 use super::{legacy, restarts, unserved};
-use crate::health::{AlertSeverity, Overview, mismatch};
+use crate::health::{AlertSeverity, Facts, Overview, mismatch};
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
 use crate::system::moment::StoreTime;
@@ -25,35 +25,28 @@ pub(super) fn updates_for(
 ) -> Vec<KeyUpdate> {
     let forgotten = Vec::from_iter(memory.incidents.forgotten_keys());
     let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
-    keys.extend(
-        overview
-            .diagnoses
-            .keys()
-            .chain(known.keys())
-            .chain(&forgotten),
-    );
+    keys.extend(overview.diagnoses.keys());
+    keys.extend(known.keys());
+    keys.extend(&forgotten);
+
     let mut updates = Vec::new();
     for key in keys.into_iter().filter(|key| is_job(key)) {
         let facts = overview.facts(key);
-        let before = known.get(key).cloned().unwrap_or_default();
-        let mut before = memory.incidents.recall(facts, before);
+        let stored = known.get(key).cloned().unwrap_or_default();
+        let mut before = memory.incidents.recall(facts, stored);
         before.set_last_unserved(before.last_unserved().max(memory.last_unserved(key)));
-        let mut update =
-            follow_incident(overview, key, &before, memory.causes(facts, &before), now);
+
+        let causes = memory.causes(facts, &before);
+        let mut update = follow_incident(overview, key, &before, causes, now);
         unserved::add_to(&mut update, facts);
         restarts::add_to(&mut update, facts, recipient);
-        if let Some(suspicion) = facts.schedule.and_then(|state| state.advice().suspicion())
-            && suspicion.is_unsent_to(recipient)
-        {
-            let (problem, step) = mismatch::suspicion(suspicion);
-            update
-                .notifications
-                .push(Notification::Suspected { problem, step });
-        }
+        add_suspicion(&mut update, facts, recipient);
+
         if update.entry != before || !update.notifications.is_empty() || update.has_unnoted_block {
             updates.push(update);
         }
     }
+
     updates.sort_by_key(|update| {
         let gravest = update
             .notifications
@@ -63,6 +56,18 @@ pub(super) fn updates_for(
         gravest.map(Reverse)
     });
     updates
+}
+
+fn add_suspicion(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) {
+    if let Some(state) = facts.schedule
+        && let Some(suspicion) = state.advice().suspicion()
+        && suspicion.is_unsent_to(recipient)
+    {
+        let (problem, step) = mismatch::suspicion(suspicion);
+        update
+            .notifications
+            .push(Notification::Suspected { problem, step });
+    }
 }
 
 /// Runs the stages whose state is in the ledger: the incident, and then the missed due times.
@@ -82,26 +87,31 @@ pub(super) fn follow_incident(
     };
     incident.entry.release_hold();
     incident.forget_if_finished();
+
     let gap = NewGap::observe(&mut incident);
     let condition =
         KeyCondition::of(overview, key, causes).unless_next_start_is_near(incident.facts);
     incident.advance(condition, gap.is_some());
     let last_miss = gap.and_then(|gap| gap.notify(&mut incident));
+
     incident.forget_if_finished();
     if legacy::overlooks_open_due_time(incident.facts) {
         incident.entry.hold_open();
     }
+
     let begun_or_ended = incident
         .notifications
         .iter()
         .find_map(Notification::begins_or_ends);
+    let entry_meanwhile = begun_or_ended.map(|diagnosis| {
+        let mut entry = before.clone();
+        entry.set_unconfirmed(Some(diagnosis));
+        entry
+    });
+
     KeyUpdate {
         key: key.clone(),
-        entry_meanwhile: begun_or_ended.map(|diagnosis| {
-            let mut entry = before.clone();
-            entry.set_unconfirmed(Some(diagnosis));
-            entry
-        }),
+        entry_meanwhile,
         entry: incident.entry.tidied(),
         last_miss,
         last_restart: None,
@@ -113,7 +123,10 @@ pub(super) fn follow_incident(
 /// Returns the severity with which a key's trouble would be sent to a new recipient, by a host that
 /// remembers no outage and no restore. Missed due times and restarts are past, and have none.
 pub(crate) fn severity_of(overview: &Overview, key: &Key) -> Option<AlertSeverity> {
-    is_job(key).then(|| KeyCondition::of(overview, key, Causes::default()).severity())?
+    if !is_job(key) {
+        return None;
+    }
+    KeyCondition::of(overview, key, Causes::default()).severity()
 }
 
 /// Excludes the keys of ledgers. A host that dies during a delivery leaves a lease there, which

@@ -11,19 +11,29 @@ use crate::output::sentences::{at_host, end_of, note};
 /// Returns the diagnosis reworded as maintenance, if a block with an end is the only problem.
 pub(in crate::alert) fn diagnosis(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagnosis> {
     if kind == DiagnosisKind::Blocked {
-        let block = facts.oldest_row(Holder::is_maintenance)?;
-        let who = &block.claimant;
-        let end = end_of(block, facts.now);
-        let headline = format!("paused by {} until {end}{}", at_host(who), note(who));
-        let step = "nothing, unless the job has to run before that";
-        let unblock = facts.suggester.on_key("unblock", facts.key);
-        return Some(Diagnosis::new(kind, &headline, step).followed_by("if so", unblock));
+        during_block(facts)
+    } else if kind.policy().symptom == Symptom::NoRun {
+        after_block(kind, facts)
+    } else {
+        None
     }
-    if kind.policy().symptom != Symptom::NoRun {
-        return None;
-    }
+}
+
+fn during_block(facts: Facts<'_>) -> Option<Diagnosis> {
+    let block = facts.oldest_row(Holder::is_maintenance)?;
+    let who = &block.claimant;
+    let end = end_of(block, facts.now);
+
+    let headline = format!("paused by {} until {end}{}", at_host(who), note(who));
+    let step = "nothing, unless the job has to run before that";
+    let unblock = facts.suggester.on_key("unblock", facts.key);
+    Some(Diagnosis::new(DiagnosisKind::Blocked, &headline, step).followed_by("if so", unblock))
+}
+
+fn after_block(kind: DiagnosisKind, facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     let end = schedule.excusing_maintenance()?;
+
     let headline = format!(
         "it was due during a block that ended at {}",
         facts.time(end)
@@ -42,6 +52,7 @@ pub(in crate::alert) fn with_restore(
     let Some(restore) = restore.filter(|it| it.inhibits(DiagnosisKind::NotTried, facts)) else {
         return paused;
     };
+
     let mut alert = Alert::new(restore.diagnosis(paused.kind(), facts));
     alert.diagnosis.headline += &format!("; {}", paused.diagnosis.headline);
     alert

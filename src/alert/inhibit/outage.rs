@@ -54,17 +54,23 @@ impl Outage {
         now: StoreTime,
     ) -> Self {
         let noticed_at = noticed.taken_as_store_time().min(now);
+        let last_seen = if noticed_at.since(last_seen) > LONGEST_PAUSE {
+            noticed_at - UNNOTICED
+        } else {
+            last_seen - SAME_MINUTE
+        };
         let mut outage = Self {
-            last_seen: if noticed_at.since(last_seen) > LONGEST_PAUSE {
-                noticed_at - UNNOTICED
-            } else {
-                last_seen - SAME_MINUTE
-            },
+            last_seen,
             noticed,
             ended: now,
             ..Self::default()
         };
+
         for key in overview.keys() {
+            if Ledger::is_key(key) {
+                continue;
+            }
+
             let facts = overview.facts(key);
             let was_well = known
                 .get(key)
@@ -72,10 +78,10 @@ impl Outage {
             let is_stopped = was_well && outage.has_stopped_a_run(facts);
             // During maintenance, the job would not have run anyway.
             let is_held_up = outage.lost_due_time(facts).is_some() && !overview.is_blocked(key);
-            if (is_stopped || is_held_up) && !Ledger::is_key(key) {
+            if is_stopped || is_held_up {
                 outage.jobs.insert(key.to_string());
             }
-            if was_well && outage.has_ended_an_unscheduled_run(facts) && !Ledger::is_key(key) {
+            if was_well && outage.has_ended_an_unscheduled_run(facts) {
                 outage.unscheduled.insert(key.to_string());
             }
         }
@@ -84,7 +90,9 @@ impl Outage {
 
     /// Merges two outages if the jobs have had no time to recover between them.
     pub(in crate::alert) fn joined_to(mut self, earlier: Option<Self>) -> Self {
-        if let Some(earlier) = earlier.filter(|it| self.last_seen.since(it.ended) < RECOVERY) {
+        if let Some(earlier) = earlier
+            && self.last_seen.since(earlier.ended) < RECOVERY
+        {
             self.last_seen = earlier.last_seen;
             self.noticed = earlier.noticed;
             self.jobs.extend(earlier.jobs);
@@ -108,39 +116,50 @@ impl Outage {
 
     /// Returns whether a run that began before the end of the outage has lost its lease.
     fn has_stopped_a_run(&self, facts: Facts<'_>) -> bool {
-        let began_before_end = |began: Option<StoreTime>| began.is_some_and(|at| at <= self.ended);
-        let is_silent = |row: &Holder| match row.state {
-            State::Expired => true,
-            State::Held => !row.is_running(),
-            State::Revoked | State::Closing | State::Done | State::Blocked => false,
-        };
-        let mut runs = facts.rows.iter().filter(|row| row.kind == Kind::Run);
-        let recorded = facts.past.last.as_ref().filter(|run| run.ending.is_loss());
-        runs.any(|run| is_silent(run) && began_before_end(run.grant_time()))
-            || recorded.is_some_and(|run| {
-                began_before_end(run.grant_time()) && run.end_time() >= Some(self.last_seen)
-            })
+        let has_silent_run = facts.rows.iter().any(|row| {
+            row.kind == Kind::Run && is_silent(row) && self.is_before_end(row.grant_time())
+        });
+        if has_silent_run {
+            return true;
+        }
+
+        facts.past.last.as_ref().is_some_and(|run| {
+            run.ending.is_loss()
+                && self.is_before_end(run.grant_time())
+                && run.end_time() >= Some(self.last_seen)
+        })
     }
 
     /// Unlike [`Self::has_stopped_a_run`], this needs certainty: a holder that is only silent may yet
     /// renew its lease. And it also finds a run that others have followed.
     fn has_ended_an_unscheduled_run(&self, facts: Facts<'_>) -> bool {
-        let has_expired = |row: &Holder| {
+        if facts.schedule.is_some() {
+            return false;
+        }
+
+        let has_expired_run = facts.rows.iter().any(|row| {
             row.kind == Kind::Run
                 && row.state == State::Expired
-                && row.grant_time().is_some_and(|at| at <= self.ended)
-        };
-        let overlaps = |(began, ended)| began <= self.ended && ended >= self.last_seen;
-        facts.schedule.is_none()
-            && (facts.rows.iter().any(has_expired) || facts.past.last_loss.is_some_and(overlaps))
+                && self.is_before_end(row.grant_time())
+        });
+        let has_recorded_loss = facts
+            .past
+            .last_loss
+            .is_some_and(|(began, ended)| began <= self.ended && ended >= self.last_seen);
+        has_expired_run || has_recorded_loss
+    }
+
+    fn is_before_end(&self, moment: Option<StoreTime>) -> bool {
+        moment.is_some_and(|at| at <= self.ended)
     }
 
     /// Returns whether the outage is the reason for a diagnosis.
     pub(in crate::alert) fn inhibits(&self, kind: DiagnosisKind, facts: Facts<'_>) -> bool {
-        if !self.jobs.contains(facts.key.as_str()) || facts.has_missed_its_chance_after(self.ended)
-        {
+        let is_affected = self.jobs.contains(facts.key.as_str());
+        if !is_affected || facts.has_missed_its_chance_after(self.ended) {
             return false;
         }
+
         match kind.policy().symptom {
             Symptom::FailedRun => self.has_stopped_a_run(facts),
             Symptom::NoRun => self.lost_due_time(facts).is_some() || self.has_stopped_a_run(facts),
@@ -156,6 +175,7 @@ impl Outage {
             let allowed = RECOVERY.max(grace.unwrap_or_default());
             return run.held < allowed || (usual.is_some() && is_usual(run.held, usual));
         }
+
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             return false;
         };
@@ -163,6 +183,7 @@ impl Outage {
         if facts.host_of_only_run().is_some() {
             return false;
         }
+
         let Some(due) = job.open_due_time_before(self.ended) else {
             return false;
         };
@@ -178,6 +199,7 @@ impl Outage {
         if first_open.is_some_and(|due| due < self.last_seen) && !self.has_stopped_a_run(facts) {
             return diagnosis.clone();
         }
+
         let outage = self.describe(facts.now);
         match self.lost_due_time(facts) {
             Some(due) if diagnosis.kind == DiagnosisKind::NotTried => {
@@ -195,15 +217,24 @@ impl Outage {
     pub(in crate::alert) fn has_caused_gap(&self, facts: Facts<'_>, gap: Missed) -> bool {
         // A run that the outage has stopped was due before the outage began.
         let may_be_stopped = self.jobs.contains(facts.key.as_str())
-            && (facts.schedule).is_some_and(|it| it.job.next_due(gap.first) >= self.last_seen);
+            && facts
+                .schedule
+                .is_some_and(|state| state.job.next_due(gap.first) >= self.last_seen);
         (gap.first >= self.last_seen || may_be_stopped) && gap.first <= self.ended
     }
 
     pub(in crate::alert) fn describe(&self, now: HostTime) -> String {
-        let (from, to) = (
-            moment_in_zone(self.noticed, now),
-            moment_in_zone(self.ended, now),
-        );
+        let from = moment_in_zone(self.noticed, now);
+        let to = moment_in_zone(self.ended, now);
         format!("the store was away from about {from} to {to}")
+    }
+}
+
+/// Returns whether a holder has stopped renewing its lease.
+fn is_silent(row: &Holder) -> bool {
+    match row.state {
+        State::Expired => true,
+        State::Held => !row.is_running(),
+        State::Revoked | State::Closing | State::Done | State::Blocked => false,
     }
 }

@@ -46,6 +46,7 @@ impl SeenSuccess {
                 seen.lost_since.get_or_insert(state.job.now);
                 return Some(seen);
             }
+
             // After `resolve` the store still lacks the success. Remember the success, because a
             // second restore would undo only the resolution.
             if state.job.last_success().is_none_or(|(_, at)| at < seen.at) {
@@ -53,6 +54,7 @@ impl SeenSuccess {
                 return Some(seen);
             }
         }
+
         let (host, at) = state.job.last_success()?;
         Some(Self {
             at,
@@ -88,52 +90,65 @@ impl Restore<'_> {
 
     /// Returns whether a diagnosis comes from the store's old state, and not from anything since.
     pub(in crate::alert) fn inhibits(&self, kind: DiagnosisKind, facts: Facts<'_>) -> bool {
-        let is_new =
-            |at: Option<StoreTime>| at > Some(self.success.map_or(self.noticed, |run| run.at));
-        let mut expired = facts.rows.iter().filter(|row| row.state == State::Expired);
+        let has_new_expired_lease = facts
+            .rows
+            .iter()
+            .any(|row| row.state == State::Expired && self.is_new(row.grant_time()));
         let Some(job) = facts.schedule.map(|state| &state.job) else {
             // The backup has the lease of a run that was in progress.
-            return kind == DiagnosisKind::HostDied && !expired.any(|run| is_new(run.grant_time()));
+            return kind == DiagnosisKind::HostDied && !has_new_expired_lease;
         };
+
         let failed_run = facts.past.last.as_ref().filter(|run| run.failed());
-        let has_failed_since = is_new(job.failed_at())
-            || expired.any(|run| is_new(run.grant_time()))
-            || failed_run.is_some_and(|run| is_new(run.grant_time()));
+        let has_failed_since = self.is_new(job.failed_at())
+            || has_new_expired_lease
+            || failed_run.is_some_and(|run| self.is_new(run.grant_time()));
         let lacks_success = kind.policy().symptom != Symptom::Other;
-        let is_settled = job.records.was_ever_settled() && is_new(Some(job.since()));
+        let is_settled = job.records.was_ever_settled() && self.is_new(Some(job.since()));
+
         // A due time during maintenance does not count as a chance to run.
         let unblocked = facts.schedule.and_then(ScheduleState::end_of_maintenance);
         let could_run_from = self.noticed.max(unblocked.unwrap_or_default());
+
         lacks_success
             && !has_failed_since
             && !is_settled
             && !facts.has_missed_its_chance_after(could_run_from)
     }
 
+    /// Returns whether a moment is too late to come from the backup.
+    fn is_new(&self, moment: Option<StoreTime>) -> bool {
+        let cutoff = match self.success {
+            Some(lost) => lost.at,
+            None => self.noticed,
+        };
+        moment.is_some_and(|at| at > cutoff)
+    }
+
     /// Returns whether a slow run would be within its grace, if the store still had the success before it.
     pub(in crate::alert) fn has_taken_grace_of_stuck_run(&self, facts: Facts<'_>) -> bool {
-        let run = facts.stuck_run().zip(facts.schedule);
-        run.is_some_and(|(run, state)| state.job.is_within_grace(run))
-            && self.inhibits(DiagnosisKind::Late, facts)
+        let (Some(run), Some(state)) = (facts.stuck_run(), facts.schedule) else {
+            return false;
+        };
+        state.job.is_within_grace(run) && self.inhibits(DiagnosisKind::Late, facts)
     }
 
     /// Returns the warning. It keeps the `kind` that every other host gives the trouble.
     pub(in crate::alert) fn diagnosis(&self, kind: DiagnosisKind, facts: Facts<'_>) -> Diagnosis {
         let mut headline = self.describe(facts);
-        let next_due = self.success.zip(facts.schedule).and_then(|(run, state)| {
-            state
-                .job
-                .was_due_after(run.at)
-                .then(|| state.job.next_due(run.at))
-        });
-        if let Some(due) = next_due {
+        if let Some(success) = self.success
+            && let Some(state) = facts.schedule
+            && state.job.was_due_after(success.at)
+        {
+            let due = state.job.next_due(success.at);
             headline += &format!(
                 "; nobody knows whether it has run since, as it was due to at {}",
                 facts.time(due)
             );
         }
-        let resolve = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
-        let resolve = FollowUp::new("then", "to end this warning", NextStep::Command(resolve));
+
+        let command = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
+        let resolve = FollowUp::new("then", "to end this warning", NextStep::Command(command));
         Diagnosis::new(kind, &headline, QUESTION)
             .and(resolve)
             .warning_if(true)
@@ -146,13 +161,16 @@ impl Restore<'_> {
         gap: Missed,
         facts: Facts<'_>,
     ) -> Option<Diagnosis> {
+        if gap.first > self.noticed {
+            return None;
+        }
+
         let times = missed_times(gap, facts.now);
         let headline = format!(
             "{}. It runs again, and the store has no success {times}",
             self.describe(facts)
         );
-        (gap.first <= self.noticed)
-            .then(|| Diagnosis::new(DiagnosisKind::Missed, &headline, QUESTION))
+        Some(Diagnosis::new(DiagnosisKind::Missed, &headline, QUESTION))
     }
 
     fn describe(&self, facts: Facts<'_>) -> String {
