@@ -51,6 +51,7 @@ impl CheckResult {
     fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
         if let Some(diagnosis) = diagnosis {
             text += &format!(": {}, {}", diagnosis.kind, diagnosis.headline);
+
             // A `|` starts the performance data in a plug-in's output. Commands that contain one are
             // dropped, because replacing the character would change them.
             let mut diagnosis = diagnosis.clone();
@@ -71,7 +72,10 @@ impl CheckResult {
             let key = &row.grant.key;
             let who = Who(row);
             let is_held_too_long = max_held.is_some_and(|most| row.held > most);
-            self.held += u64::from(row.state.is_live());
+            if row.state.is_live() {
+                self.held += 1;
+            }
+
             if row.state == State::Expired {
                 self.expired += 1;
                 let text = format!("\"{key}\" of {who} expired and was never released");
@@ -82,6 +86,7 @@ impl CheckResult {
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             }
         }
+
         // The alarms do not need the history, but "no problems" would imply that it was checked too.
         if let Some(unread) = &overview.unread {
             self.add(Level::Ok, format!("not checked: {unread}"), None);
@@ -105,10 +110,10 @@ impl CheckResult {
             && schedule.job.is_overdue()
         {
             self.overdue += 1;
-            let since = schedule
-                .job
-                .last_success()
-                .map_or(schedule.job.since(), |(_, at)| at);
+            let since = match schedule.job.last_success() {
+                Some((_host, at)) => at,
+                None => schedule.job.since(),
+            };
             let ago = rough(schedule.job.now.since(since));
             let every = frequency(schedule);
             let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
@@ -135,7 +140,8 @@ impl CheckResult {
         let mut text = match last {
             SuccessAge::Recent(at) => {
                 let text = format!("\"{key}\" last succeeded {}", local(at));
-                return self.add(Level::Ok, text, diagnosis);
+                self.add(Level::Ok, text, diagnosis);
+                return;
             }
             SuccessAge::OlderThan(max_age, at) => {
                 let max_age = rough(max_age);
@@ -144,6 +150,7 @@ impl CheckResult {
             }
             SuccessAge::Never => format!("\"{key}\" has no successful run on record"),
         };
+
         if diagnosis.is_none()
             && let Some(obstacle) = obstacle
         {
@@ -162,14 +169,20 @@ impl CheckResult {
 
     /// Returns the worst level.
     pub(crate) fn level(&self) -> Level {
-        let levels = self.findings.iter().map(|(level, _)| *level);
-        levels.max().unwrap_or(Level::Ok)
+        self.findings
+            .iter()
+            .map(|(level, _)| *level)
+            .max()
+            .unwrap_or(Level::Ok)
     }
 
     /// Returns the findings that have the worst level.
     pub(crate) fn worst_findings(&self) -> Vec<&str> {
         let worst = self.level();
-        let findings = self.findings.iter().filter(|(level, _)| *level == worst);
-        findings.map(|(_, text)| text.as_str()).collect()
+        self.findings
+            .iter()
+            .filter(|(level, _)| *level == worst)
+            .map(|(_, text)| text.as_str())
+            .collect()
     }
 }

@@ -15,21 +15,28 @@ impl Deadlock {
     /// Returns the keys that are part of a cycle. Keys with several slots are skipped, because the
     /// waiter may get another slot.
     pub(crate) fn find(rows: &[Holder], waiters: &HashMap<Key, Vec<Waiter>>) -> HashMap<Key, Self> {
-        let is_awaited = |row: &&Holder| {
-            let excludes_waiters = row.slots == 1 || row.is_shared();
-            row.is_running() && excludes_waiters && waiters.contains_key(&row.grant.key)
-        };
         let mut waits = Vec::new();
-        for holder in rows.iter().filter(is_awaited) {
-            let is_nested = |waiter: &&Waiter| waiter.id.is_inside(&holder.grant.owner);
-            let nested = waiters.values().flatten().filter(is_nested);
-            waits.extend(nested.map(|waiter| Self {
-                holder: holder.clone(),
-                awaits: waiter.key.clone(),
-            }));
+        for holder in rows {
+            let excludes_waiters = holder.slots == 1 || holder.is_shared();
+            let is_awaited =
+                holder.is_running() && excludes_waiters && waiters.contains_key(&holder.grant.key);
+            if !is_awaited {
+                continue;
+            }
+
+            for waiter in waiters.values().flatten() {
+                if waiter.id.is_inside(&holder.grant.owner) {
+                    waits.push(Self {
+                        holder: holder.clone(),
+                        awaits: waiter.key.clone(),
+                    });
+                }
+            }
         }
-        let cycles = waits.iter().filter(|wait| wait.closes_a_cycle(&waits));
-        cycles
+
+        waits
+            .iter()
+            .filter(|wait| wait.closes_a_cycle(&waits))
             .map(|wait| (wait.holder.grant.key.clone(), wait.clone()))
             .collect()
     }

@@ -55,6 +55,16 @@ impl FollowUp {
         let effect = Some(plain(effect));
         Self { effect, ..self }
     }
+
+    /// Returns the follow-up as a part of a one-line message, or `None` if it is only for the card.
+    fn remark(&self) -> Option<String> {
+        let condition = self.condition?;
+        let step = &self.step;
+        Some(match &self.effect {
+            Some(effect) => format!("{condition}: {step} ({effect})"),
+            None => format!("{condition}: {step}"),
+        })
+    }
 }
 
 /// The trouble of one key. Its texts are safe to print.
@@ -115,24 +125,13 @@ impl Diagnosis {
     /// shell reports a syntax error if the user pastes it along with the command.
     pub(crate) fn advice(&self) -> String {
         let mut remarks = Vec::from_iter(self.effect.clone());
-        for FollowUp {
-            condition,
-            step,
-            effect,
-            ..
-        } in &self.follow_ups
-        {
-            let Some(condition) = condition else { continue };
-            remarks.push(match effect {
-                Some(effect) => format!("{condition}: {step} ({effect})"),
-                None => format!("{condition}: {step}"),
-            });
-        }
-        let remarks = remarks.join("; ");
-        if remarks.is_empty() {
+        remarks.extend(self.follow_ups.iter().filter_map(FollowUp::remark));
+
+        let aside = remarks.join("; ");
+        if aside.is_empty() {
             self.step.to_string()
         } else {
-            format!("{} ({remarks})", self.step)
+            format!("{} ({aside})", self.step)
         }
     }
 }

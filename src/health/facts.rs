@@ -67,17 +67,19 @@ impl<'a> Facts<'a> {
     /// Returns the last success. A schedule state also covers hosts that write no history.
     pub(crate) fn success(&self) -> Option<Success> {
         let in_history = self.past.success.as_ref();
-        let in_schedule = self.schedule.and_then(|schedule| {
-            let (host, at) = schedule.job.last_success()?;
-            Some(Success {
+        if let Some(schedule) = self.schedule
+            && let Some((host, at)) = schedule.job.last_success()
+        {
+            let took = in_history
+                .and_then(|run| run.took)
+                .or(schedule.job.records.last_duration());
+            return Some(Success {
                 at,
                 host: host.to_owned(),
-                took: in_history
-                    .and_then(|run| run.took)
-                    .or(schedule.job.records.last_duration()),
-            })
-        });
-        in_schedule.or_else(|| in_history.cloned())
+                took,
+            });
+        }
+        in_history.cloned()
     }
 
     /// Returns whether a lease on the key is in force.
@@ -126,10 +128,13 @@ impl<'a> Facts<'a> {
     /// Returns whether a job with a confirmed mismatch is idle and has missed two due times, grace
     /// included. The mismatch alone could explain one missed due time.
     pub(crate) fn has_stopped_with_mismatch(&self) -> bool {
-        let has_stopped = |state: &ScheduleState| {
-            state.job.failed_at().is_none() && self.has_missed_its_chance_after(state.job.due_at())
+        let Some(job) = self.schedule.map(|state| &state.job) else {
+            return false;
         };
-        self.is_overdue() && self.schedule.is_some_and(has_stopped) && self.has_confirmed_mismatch()
+        job.is_overdue()
+            && job.failed_at().is_none()
+            && self.has_missed_its_chance_after(job.due_at())
+            && self.has_confirmed_mismatch()
     }
 
     /// Returns the masked command that a kind of trouble is about. Other commands may share a job's key.
@@ -144,13 +149,17 @@ impl<'a> Facts<'a> {
                 .last_runner()
                 .filter(|who| job.is_none_or(|job| !job.is_other_command(who))),
         };
+
         // The schedule stores only a truncated command, but is available on stores without a
         // history.
         let command = match who {
             Some(who) => who.command.clone(),
             None => job?.records.last_run()?.job.command,
         };
-        (!command.is_empty()).then(|| shown_command(&command))
+        if command.is_empty() {
+            return None;
+        }
+        Some(shown_command(&command))
     }
 
     /// Returns a host that has lately run the job with a dblock that would refuse `--grace`.
@@ -161,8 +170,10 @@ impl<'a> Facts<'a> {
 
     /// Returns the row that has been held longest, among those that pass a test.
     pub(crate) fn oldest_row(&self, test: impl Fn(&Holder) -> bool) -> Option<&Holder> {
-        let rows = self.rows.iter().filter(|row| test(row));
-        rows.max_by_key(|row| row.held)
+        self.rows
+            .iter()
+            .filter(|row| test(row))
+            .max_by_key(|row| row.held)
     }
 
     /// Returns a row that would keep a new run from acquiring the lock.
@@ -172,12 +183,11 @@ impl<'a> Facts<'a> {
 
     /// Returns who started the last run in the history.
     pub(crate) fn last_runner(&self) -> Option<&'a Claimant> {
-        let last_run = self
-            .past
-            .last
-            .as_ref()
-            .filter(|entry| !entry.is_retirement());
-        last_run.map(|run| &run.claimant)
+        let last = self.past.last.as_ref()?;
+        if last.is_retirement() {
+            return None;
+        }
+        Some(&last.claimant)
     }
 
     /// Returns the end of the last run in the history, if it failed and the schedule state knows
@@ -186,6 +196,7 @@ impl<'a> Facts<'a> {
         if self.past.failures == 0 {
             return None;
         }
+
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
             schedule.job.records.was_ever_settled() && schedule.job.since() >= failed_at
@@ -207,7 +218,7 @@ impl<'a> Facts<'a> {
     /// Returns whether the last run that has ended was a failure.
     pub(crate) fn has_failed(&self) -> bool {
         let in_schedule = self.schedule.and_then(|state| state.job.failed_at());
-        self.recorded_failure().or(in_schedule).is_some()
+        self.recorded_failure().is_some() || in_schedule.is_some()
     }
 
     /// Returns whether a run has let its lease expire, and nobody has recorded its end yet.
@@ -226,9 +237,11 @@ impl<'a> Facts<'a> {
     /// history and the schedule, because either may be missing.
     pub(crate) fn resolution(&self) -> Option<(StoreTime, String)> {
         if let Some(entry) = &self.past.resolution {
-            let (by, why) = (at_host(&entry.claimant), entry.why_resolved()?);
+            let by = at_host(&entry.claimant);
+            let why = entry.why_resolved()?;
             return Some((entry.end_time()?, format!("by {by}: {why}")));
         }
+
         let Resolution { at, by, reason, .. } = self.schedule?.job.records.resolution.as_ref()?;
         Some((*at, format!("by {by}: {reason}")))
     }

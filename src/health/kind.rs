@@ -106,8 +106,7 @@ impl DiagnosisKind {
 
     /// Returns the kind that has this name.
     pub(crate) fn named(name: &str) -> Option<Self> {
-        let mut kinds = Self::ALL.into_iter();
-        kinds.find(|kind| kind.policy().name == name)
+        Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     /// Scripts match this word and the ledger of `dblock alert` stores it, so it must not change.

@@ -42,12 +42,12 @@ pub(crate) fn suspicion(suspicion: &Suspicion) -> (String, String) {
             suspicion.count
         );
     }
+
     let step = "if they are one job, do nothing; if both have to run, give each its own --key";
     (problem, step.to_owned())
 }
 
 fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
-    let at = |moment: &HostTime| moment_in_zone(*moment, now);
     match mismatch {
         Mismatch::Starts {
             starts,
@@ -55,21 +55,19 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             are_late,
             offset,
         } => {
-            let times = Vec::from_iter(starts.iter().map(at)).join(", ");
+            let times = list_times(starts, now);
             let step = step_for_starts(*delay, *are_late, *offset);
             (format!("starts do not fit --every: {times}"), step)
         }
         Mismatch::TooOften { interval, runs } => {
-            let times = Vec::from_iter(runs.iter().map(at)).join(", ");
+            let problem = format!(
+                "it runs more often than every {}: {}",
+                rough(*interval),
+                list_times(runs, now)
+            );
             let step = "make --every say what the scheduler does, or have the scheduler start it less often; \
                         an interval skips a start only within its first half";
-            (
-                format!(
-                    "it runs more often than every {}: {times}",
-                    rough(*interval)
-                ),
-                step.to_owned(),
-            )
+            (problem, step.to_owned())
         }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
@@ -92,21 +90,32 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             runs,
             have_same_fields,
         } => {
-            let runs = runs
+            let hosts_and_times = runs
                 .iter()
-                .map(|(host, due)| format!("{host} at {}", at(due)));
-            let runs = Vec::from_iter(runs).join(", ");
+                .map(|(host, due)| format!("{host} at {}", moment_in_zone(*due, now)))
+                .collect::<Vec<_>>()
+                .join(", ");
             let (what, step) = if *have_same_fields {
                 ("zone", "give all hosts, or their crontabs, the same zone")
             } else {
-                let step =
-                    "for one run, add --grace 1h; for two, join the lines in --every with ';'";
-                ("time", step)
+                (
+                    "time",
+                    "for one run, add --grace 1h; for two, join the lines in --every with ';'",
+                )
             };
-            let problem = format!("the hosts disagree about the {what}, and each runs it: {runs}");
+            let problem =
+                format!("the hosts disagree about the {what}, and each runs it: {hosts_and_times}");
             (problem, step.to_owned())
         }
     }
+}
+
+fn list_times(moments: &[HostTime], now: HostTime) -> String {
+    moments
+        .iter()
+        .map(|moment| moment_in_zone(*moment, now))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> String {
@@ -115,12 +124,14 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
                 all hosts, and give --every these as a cron expression"
             .to_owned();
     };
+
     let mut steps = Vec::new();
     if let Some(offset) = offset.map(utc) {
         steps.push(format!(
             "they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
         ));
     }
+
     // A start that looks nearly a day late is more likely an early start or an extra one.
     let may_be_late = (60..20 * 3600).contains(&delay.as_secs());
     let is_only_late = are_late && may_be_late;
@@ -152,6 +163,7 @@ pub(crate) fn dropped(
             ));
         }
     };
+
     let mut served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now - *ago, now);
@@ -164,26 +176,29 @@ pub(crate) fn dropped(
         let due_at = moment_in_zone(start.due_at, now);
         served = format!("it was due at {due_at}, and {served}");
     }
+
     Some(format!(
         "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \
          {problem}; do now: {step}"
     ))
 }
 
-fn describe_jobs(jobs: &[JobIdentity; 2]) -> [String; 2] {
-    let [one, mut other] = jobs.each_ref().map(describe_job);
-    let [first, second] = jobs;
+fn describe_jobs([first, second]: &[JobIdentity; 2]) -> [String; 2] {
     let look_alike = shown_command(&first.command) == shown_command(&second.command);
-    if look_alike && first.schema == second.schema {
-        other = format!("one with another ending (on {})", second.host);
-    }
-    [one, other]
+    let other = if look_alike && first.schema == second.schema {
+        format!("one with another ending (on {})", second.host)
+    } else {
+        describe_job(second)
+    };
+    [describe_job(first), other]
 }
 
 fn describe_job(job: &JobIdentity) -> String {
-    let schema = job.schema.as_ref().map(|name| format!(", schema {name}"));
-    let schema = schema.unwrap_or_default();
-    format!("{} (on {}{schema})", shown_command(&job.command), job.host)
+    let command = shown_command(&job.command);
+    match &job.schema {
+        Some(schema) => format!("{command} (on {}, schema {schema})", job.host),
+        None => format!("{command} (on {})", job.host),
+    }
 }
 
 fn utc(seconds: i32) -> String {

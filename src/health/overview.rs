@@ -58,6 +58,7 @@ impl Overview {
             (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot))
         });
         schedules.sort_unstable_by(|a, b| a.job.key().cmp(b.job.key()));
+
         let mut overview = Self {
             rows,
             ..Self::default()
@@ -77,14 +78,18 @@ impl Overview {
     }
 
     pub(crate) fn rows_of(&self, key: &Key) -> &[Holder] {
-        let rest = &self.rows[self.rows.partition_point(|row| row.grant.key < *key)..];
-        &rest[..rest.iter().take_while(|row| row.grant.key == *key).count()]
+        let first = self.rows.partition_point(|row| row.grant.key < *key);
+        let rest = &self.rows[first..];
+        let count = rest.iter().take_while(|row| row.grant.key == *key).count();
+        &rest[..count]
     }
 
     pub(crate) fn schedule_of(&self, key: &Key) -> Option<&ScheduleState> {
-        let schedules = &self.schedules;
-        let place = schedules.binary_search_by_key(&key, |schedule| schedule.job.key());
-        schedules.get(place.ok()?)
+        let index = self
+            .schedules
+            .binary_search_by_key(&key, |schedule| schedule.job.key())
+            .ok()?;
+        self.schedules.get(index)
     }
 
     /// Returns whether the lock table has a row or a schedule of a key.
@@ -115,15 +120,23 @@ impl Overview {
             state.allow_for_history(longest, holders);
         }
         self.schedules = schedules;
-        let diagnosed =
-            |key: &Key| diagnose(self.facts(key)).map(|diagnosis| (key.clone(), diagnosis));
-        self.diagnoses = self.keys().into_iter().filter_map(diagnosed).collect();
+
+        let mut diagnoses = BTreeMap::new();
+        for key in self.keys() {
+            if let Some(diagnosis) = diagnose(self.facts(key)) {
+                diagnoses.insert(key.clone(), diagnosis);
+            }
+        }
+        self.diagnoses = diagnoses;
     }
 
     /// Returns the keys in trouble whose last run has ended at `moment` or later.
     pub(crate) fn troubled_keys_with_end_since(&self, moment: StoreTime) -> Vec<Key> {
-        let has_ended = |key: &&Key| self.facts(key).last_end() >= Some(moment);
-        self.diagnoses.keys().filter(has_ended).cloned().collect()
+        self.diagnoses
+            .keys()
+            .filter(|key| self.facts(key).last_end() >= Some(moment))
+            .cloned()
+            .collect()
     }
 
     /// Replaces all that is known about some keys by a `newer` overview of those keys.
@@ -171,8 +184,10 @@ impl Overview {
 
     /// Returns the number of keys with this kind of trouble.
     pub(crate) fn count(&self, kind: DiagnosisKind) -> usize {
-        let diagnoses = self.diagnoses.values();
-        diagnoses.filter(|diagnosis| diagnosis.kind == kind).count()
+        self.diagnoses
+            .values()
+            .filter(|diagnosis| diagnosis.kind == kind)
+            .count()
     }
 
     pub(crate) fn is_blocked(&self, key: &Key) -> bool {
@@ -188,12 +203,19 @@ impl Overview {
             .iter()
             .filter(|row| row.state.is_live())
             .map(|row| &row.grant.key);
-        let mut jobs = held.chain(self.schedules.iter().map(|state| state.job.key()));
-        if !jobs.all(|key| self.is_blocked(key) || Ledger::is_key(key)) {
+        let scheduled = self.schedules.iter().map(|state| state.job.key());
+        let are_all_blocked = held
+            .chain(scheduled)
+            .all(|key| self.is_blocked(key) || Ledger::is_key(key));
+        if !are_all_blocked {
             return None;
         }
-        let blocks = self.rows.iter().filter(|row| row.is_maintenance());
-        blocks.map(|block| self.now + block.remaining).min()
+
+        self.rows
+            .iter()
+            .filter(|row| row.is_maintenance())
+            .map(|block| self.now + block.remaining)
+            .min()
     }
 
     /// Returns whether a key has no lease on any host. Rows for successes and blocks do not count.

@@ -23,6 +23,16 @@ pub(crate) struct Success {
     pub took: Option<Duration>,
 }
 
+impl Success {
+    fn of(entry: &Entry) -> Option<Self> {
+        Some(Self {
+            at: entry.end_time()?,
+            host: entry.claimant.host.clone(),
+            took: Some(entry.held),
+        })
+    }
+}
+
 /// The last runs of a key.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Past {
@@ -68,6 +78,16 @@ pub(crate) struct EarlierView {
     /// Whether the last run failed. Earlier versions treat a lost lease as the last run if the loss
     /// was recorded after a later run's success.
     pub has_failed: bool,
+}
+
+impl EarlierView {
+    fn of(entries: &[Entry], successes: &[Entry]) -> Self {
+        let last_run = entries.iter().rfind(|entry| entry.kind == Kind::Run);
+        Self {
+            usual: median_length(successes.iter()),
+            has_failed: last_run.is_some_and(|run| is_overtaken(run, successes)),
+        }
+    }
 }
 
 impl Past {
@@ -131,8 +151,8 @@ impl Past {
     ) -> impl Iterator<Item = &'a Entry> {
         let runs = runs(entries, successes);
         let last = runs.clone().find(|entry| entry.why_resolved().is_none());
-        last.into_iter()
-            .chain(runs.take_while(|entry| entry.failed()).skip(1))
+        let earlier_failures = runs.take_while(|entry| entry.failed()).skip(1);
+        last.into_iter().chain(earlier_failures)
     }
 
     /// Like [`Self::of`], but also uses the recorded context of each run, such as its working directory.
@@ -141,10 +161,6 @@ impl Past {
         successes: &[Entry],
         contexts: &HashMap<Grant, RunContext>,
     ) -> Self {
-        let was_stopped = |entry: &Entry| {
-            let context = contexts.get(&entry.grant);
-            context.is_some_and(|context| context.details.stopped_by.is_some())
-        };
         let runs = runs(entries, successes);
         let last = runs.clone().find(|entry| entry.why_resolved().is_none());
         let context = last.and_then(|run| contexts.get(&run.grant));
@@ -152,9 +168,13 @@ impl Past {
             .clone()
             .next()
             .filter(|entry| entry.why_resolved().is_some());
+
         let failed = Vec::from_iter(runs.take_while(|entry| entry.failed()));
-        let is_interrupted = |entry: &&&Entry| entry.ending.is_interruption() || was_stopped(entry);
-        let count = |number: usize| u32::try_from(number).unwrap_or(RUNS);
+        let interruptions = failed
+            .iter()
+            .filter(|run| run.ending.is_interruption() || was_stopped(run, contexts))
+            .count();
+
         Self {
             last: last.cloned().map(Box::new),
             directory: context.and_then(|context| context.directory.clone()),
@@ -163,33 +183,18 @@ impl Past {
                 .unwrap_or_default(),
             was_scheduled: context.is_some_and(|context| context.due.is_some()),
             resolution: resolution.cloned().map(Box::new),
-            success: successes.last().and_then(|entry| {
-                Some(Success {
-                    at: entry.end_time()?,
-                    host: entry.claimant.host.clone(),
-                    took: Some(entry.held),
-                })
-            }),
-            usual: median_length(successes.iter().filter(|entry| !was_stopped(entry))),
+            success: successes.last().and_then(Success::of),
+            usual: median_length(successes.iter().filter(|run| !was_stopped(run, contexts))),
             longest: successes.iter().map(|entry| entry.held).max(),
-            failures: count(failed.len()),
+            failures: u32::try_from(failed.len()).unwrap_or(RUNS),
             failing_since: failed.last().and_then(|entry| entry.end_time()),
-            interruptions: count(failed.iter().filter(is_interrupted).count()),
-            last_loss: entries
-                .iter()
-                .rfind(|entry| entry.kind == Kind::Run && entry.ending.is_loss())
-                .and_then(|run| run.grant_time().zip(run.end_time())),
+            interruptions: u32::try_from(interruptions).unwrap_or(RUNS),
+            last_loss: last_loss(entries),
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
             old_host: old_host(entries),
             since_scheduled_success: Vec::new(),
-            earlier_view: EarlierView {
-                usual: median_length(successes.iter()),
-                has_failed: entries
-                    .iter()
-                    .rfind(|entry| entry.kind == Kind::Run)
-                    .is_some_and(|entry| is_overtaken(entry, successes)),
-            },
+            earlier_view: EarlierView::of(entries, successes),
         }
     }
 }
@@ -199,8 +204,10 @@ fn runs<'a>(
     entries: &'a [Entry],
     successes: &'a [Entry],
 ) -> impl Iterator<Item = &'a Entry> + Clone {
-    let counts = |entry: &&Entry| entry.kind == Kind::Run && !is_overtaken(entry, successes);
-    entries.iter().rev().filter(counts)
+    entries
+        .iter()
+        .rev()
+        .filter(|entry| entry.kind == Kind::Run && !is_overtaken(entry, successes))
 }
 
 /// Returns whether an interrupted run was followed by a success in its slot. A frozen holder records
@@ -212,10 +219,27 @@ fn is_overtaken(entry: &Entry, successes: &[Entry]) -> bool {
     entry.ending.is_interruption() && successes.iter().any(follows)
 }
 
+fn was_stopped(run: &Entry, contexts: &HashMap<Grant, RunContext>) -> bool {
+    contexts
+        .get(&run.grant)
+        .is_some_and(|context| context.details.stopped_by.is_some())
+}
+
+fn last_loss(entries: &[Entry]) -> Option<(StoreTime, StoreTime)> {
+    let run = entries
+        .iter()
+        .rfind(|entry| entry.kind == Kind::Run && entry.ending.is_loss())?;
+    Some((run.grant_time()?, run.end_time()?))
+}
+
 fn median_length<'a>(runs: impl Iterator<Item = &'a Entry>) -> Option<Duration> {
     let mut lengths = Vec::from_iter(runs.map(|run| run.held));
+    if lengths.len() < ENOUGH {
+        return None;
+    }
+
     lengths.sort_unstable();
-    (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2])
+    Some(lengths[lengths.len() / 2])
 }
 
 fn old_host(entries: &[Entry]) -> Option<String> {

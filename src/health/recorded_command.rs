@@ -13,6 +13,7 @@ pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
     if is_exact(job) {
         return true;
     }
+
     let version = owner.dblock_version();
     let is_vouched_for = version.is_some_and(|version| version >= VOUCHES_FOR_COMMANDS);
     is_vouched_for && is_quoted_by_dblock(job) && !reads_variable(job)
@@ -21,11 +22,17 @@ pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
 /// Returns whether a script reads a variable that its crontab may have set. Without that variable,
 /// `rm -r $DIRECTORY/*` would do something very different.
 fn reads_variable(job: &str) -> bool {
-    let ends_name = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
-    job.split('$').skip(1).any(|rest| {
-        let name = rest.trim_start_matches('{').split(ends_name).next();
-        !["", "HOME", "RANDOM"].contains(&name.unwrap_or_default())
-    })
+    job.split('$')
+        .skip(1)
+        .any(|rest| !matches!(variable_name(rest), "" | "HOME" | "RANDOM"))
+}
+
+/// Returns the name at the start of the text after a `$`: `CACHE` for `{CACHE}/old`.
+fn variable_name(text: &str) -> &str {
+    text.trim_start_matches('{')
+        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+        .next()
+        .unwrap_or_default()
 }
 
 /// Returns a short name for a job, for use in a sentence.
@@ -43,10 +50,12 @@ fn is_exact(job: &str) -> bool {
 /// Returns whether a recorded command is whole. Recording truncates it, and drops passwords and
 /// invalid UTF-8. A command that dblock would have quoted differently comes from another program.
 fn is_quoted_by_dblock(job: &str) -> bool {
-    let words = shell::words(job).into_iter().map(|word| quote(&word));
-    !job.contains(['…', '\u{fffd}'])
-        && !job.contains("***")
-        && Vec::from_iter(words).join(" ") == job
+    if job.contains(['…', '\u{fffd}']) || job.contains("***") {
+        return false;
+    }
+
+    let requoted: Vec<_> = shell::words(job).iter().map(|word| quote(word)).collect();
+    requoted.join(" ") == job
 }
 
 #[cfg(test)]

@@ -32,17 +32,19 @@ pub(crate) fn way_to_free(facts: Facts<'_>) -> Option<Remedy> {
 pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
     let mut command = facts.suggester.on_key("force-release", facts.key);
     let next = successor(facts.key, facts.rows, facts.waiters.first());
+
     let shared = facts.rows.iter().filter(|row| row.is_shared()).count();
     if shared > 1 {
         // The key becomes free only when all of them have left.
         let effect = format!("ends all {shared} shared leases; {next}");
         return Remedy { command, effect };
     }
+
     if row.slots > 1 && !row.is_shared() {
         command += &format!(" --slot {}", row.grant.slot);
     }
-    let job = shown_command(&row.claimant.command);
-    let job = recorded_command::short_name(&job);
+    let job_command = shown_command(&row.claimant.command);
+    let job = recorded_command::short_name(&job_command);
     let effect = match row.kind {
         Kind::Run => format!("stops {job} on {}; {next}", row.claimant.host),
         Kind::Acquire | Kind::Block => format!("frees it at once; {next}"),
@@ -82,18 +84,25 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
     if has_slots || last.claimant.command != who.command {
         return None;
     }
+
     let directory = facts.past.directory.as_deref()?;
     let job = shown_command(&who.command);
     if !recorded_command::is_repeatable(&job, &last.grant.owner) {
         return None;
     }
+
     // The last run may have been another job that only shares the lock.
-    let schedule = facts.schedule.filter(|_| facts.past.was_scheduled);
+    let schedule = match facts.schedule {
+        Some(state) if facts.past.was_scheduled => {
+            Some((state.job.every(), state.job.records.grace()))
+        }
+        _ => None,
+    };
     let line = RunLine {
         job: &job,
         directory,
         details: &facts.past.details,
-        schedule: schedule.map(|state| (state.job.every(), state.job.records.grace())),
+        schedule,
         may_start_twice,
     };
     facts.suggester.run_line(facts.key, &line)
@@ -110,16 +119,19 @@ pub(crate) struct Rerun<'a> {
 impl<'a> Rerun<'a> {
     /// As the same user on the same host.
     pub(crate) fn as_before(who: Option<&'a Claimant>) -> Self {
-        let place = who.map(|who| format!("as {} on {}", who.user, who.host));
-        let circumstances = Vec::from_iter(place);
+        let circumstances = match who {
+            Some(who) => vec![format!("as {} on {}", who.user, who.host)],
+            None => Vec::new(),
+        };
         Self { who, circumstances }
     }
 
     /// As before, but not until the cause of a failure is fixed.
     pub(super) fn after_a_fix(who: Option<&'a Claimant>) -> Self {
         let mut rerun = Self::as_before(who);
-        let time = "once the cause is fixed".to_owned();
-        rerun.circumstances.push(time);
+        rerun
+            .circumstances
+            .push("once the cause is fixed".to_owned());
         rerun
     }
 
@@ -151,16 +163,19 @@ impl<'a> Rerun<'a> {
         if let Some(step) = step_while_busy(facts) {
             return Diagnosis::new(kind, headline, &step);
         }
+
         let command = self.who.and_then(|who| run_line(facts, who, false));
         let mut effect = self.circumstances.join(", ");
         if command.is_some() && facts.schedule.is_some() {
             effect += &format!("; {}", precautions(facts));
         }
+
         let mut diagnosis = match (command, facts.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
             (None, Some(_)) => Diagnosis::new(kind, headline, "run its crontab line by hand"),
             (None, None) => Diagnosis::new(kind, headline, "start the job again"),
         };
+
         if facts.schedule.is_none() {
             // Without a schedule, no later run is sure to clear the problem, so offer `resolve`.
             diagnosis = diagnosis.and(FollowUp::new(
@@ -171,6 +186,7 @@ impl<'a> Rerun<'a> {
         } else if kind.policy().symptom == Symptom::FailedRun {
             diagnosis = diagnosis.followed_by("dismiss", resolve(facts));
         }
+
         if effect.is_empty() {
             diagnosis
         } else {
@@ -184,19 +200,20 @@ fn resolve(facts: Facts<'_>) -> String {
 }
 
 /// Adds what a person can do once they know how far a job with `--at-most-once` had got.
-fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun: Option<String>) -> Diagnosis {
-    let rerun = match rerun {
+fn with_choices(facts: Facts<'_>, diagnosis: Diagnosis, rerun_line: Option<String>) -> Diagnosis {
+    let step = match rerun_line {
         Some(command) => NextStep::Command(command),
         None => NextStep::Sentence("run its crontab line with --trigger manual".to_owned()),
     };
-    let rerun = FollowUp::new("if safe", "if it is safe to run it again", rerun);
-    diagnosis
-        .and(FollowUp::new(
-            "dismiss",
-            "once the work is done",
-            NextStep::Command(resolve(facts)),
-        ))
-        .and(rerun.with_effect(SET_VARIABLES))
+    let rerun =
+        FollowUp::new("if safe", "if it is safe to run it again", step).with_effect(SET_VARIABLES);
+    let dismiss = FollowUp::new(
+        "dismiss",
+        "once the work is done",
+        NextStep::Command(resolve(facts)),
+    );
+
+    diagnosis.and(dismiss).and(rerun)
 }
 
 /// Returns what to do instead of a new run, if somebody else has the key or is next in line.
@@ -211,6 +228,7 @@ fn step_while_busy(facts: Facts<'_>) -> Option<String> {
             _ => format!("ask {}, who holds the key", at_host(&row.claimant)),
         });
     }
+
     let waiter = facts.waiters.first()?;
     let next = successor(facts.key, facts.rows, Some(waiter));
     Some(format!("wait: {next}"))

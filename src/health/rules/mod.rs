@@ -49,8 +49,9 @@ pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// A run still holds its lease, but has stopped renewing it.
 fn silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
-    let is_held_by_run = |row: &Holder| row.state == State::Held && row.kind == Kind::Run;
-    let row = facts.oldest_row(|row| is_held_by_run(row) && !row.is_running())?;
+    let row = facts
+        .oldest_row(|row| row.state == State::Held && row.kind == Kind::Run && !row.is_running())?;
+
     let who = at_host(&row.claimant);
     let headline = format!("no renewal from {who} for {}", rough(row.silent()));
     let left = rough(row.remaining);
@@ -64,6 +65,7 @@ fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
         "deadlock with \"{awaits}\": the job of {} waits for that key",
         at_host(&holder.claimant)
     );
+
     let release = suggestions::force_release(facts, holder);
     let effect = format!("{}; one key of a deadlock is enough", release.effect);
     Some(
@@ -75,6 +77,7 @@ fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
 /// A run takes much longer than any recent success. A job may be slow on one day of the week.
 fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
     let row = facts.stuck_run()?;
+
     let who = &row.claimant;
     let mut headline = format!("held for {} by {}", rough(row.held), at_host(who));
     if let Some(usual) = facts.usual() {
@@ -84,13 +87,16 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         "see whether it still works, in its log or with 'pstree -ap {}' on {}",
         who.pid, who.host
     );
+
     let release = suggestions::force_release(facts, row);
     let stop = FollowUp::new("if hung", "if it hangs", NextStep::Command(release.command));
+
     let limits = match facts.schedule {
         Some(_) => "a --timeout and a --grace that allow",
         None => "a --timeout that allows",
     };
     let allow = NextStep::Sentence(format!("give its line {limits} for such runs"));
+
     let has_time_left = remaining_time_limit(row).is_some()
         || facts
             .schedule
@@ -106,12 +112,14 @@ fn blocked(facts: Facts<'_>) -> Option<Diagnosis> {
     let is_acquired = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
     let row = facts.oldest_row(|row| row.state == State::Blocked || is_acquired(row))?;
     let late = rough(facts.schedule?.job.late()?);
+
     let (how, command) = if row.state == State::Blocked {
         ("blocked", facts.suggester.on_key("unblock", facts.key))
     } else {
         let release = suggestions::force_release(facts, row);
         ("held with 'dblock acquire'", release.command)
     };
+
     let held = rough(row.held);
     let note = note(&row.claimant);
     let headline = format!("overdue for {late}, {how} for {held}{note}");
@@ -124,11 +132,13 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
     let row = facts.oldest_row(|row| row.state == State::Expired)?;
     let who = at_host(&row.claimant);
     let ago = rough(row.held);
+
     if row.kind != Kind::Run {
         let headline = format!("taken with 'dblock acquire' {ago} ago, and never released");
         let step = format!("ask {who} whether the work was finished");
         return Some(Diagnosis::new(DiagnosisKind::HostDied, &headline, &step));
     }
+
     let headline = format!("started {ago} ago by {who}, {FELL_SILENT}");
     let rerun = Rerun::on_another_host(&row.claimant);
     Some(rerun.diagnosis(facts, DiagnosisKind::HostDied, &headline))
@@ -140,6 +150,7 @@ fn stopped_with_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     if !facts.has_stopped_with_mismatch() {
         return None;
     }
+
     let mismatch = confirmed_mismatch(facts)?;
     let mut diagnosis = not_tried(facts).or_else(|| late(facts))?;
     diagnosis.headline = format!(
@@ -160,10 +171,8 @@ fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// A mismatch has happened only once, or not at the last due times.
 fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
-    Some(describe_mismatch(
-        &facts.schedule?.advice().occasional_mismatch()?,
-        facts,
-    ))
+    let mismatch = facts.schedule?.advice().occasional_mismatch()?;
+    Some(describe_mismatch(&mismatch, facts))
 }
 
 fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
@@ -173,18 +182,22 @@ fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
 
 /// A job is overdue, and no host has asked for its key since it was last due.
 fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
-    let schedule = facts
-        .schedule
-        .filter(|schedule| schedule.job.is_overdue())?;
+    let schedule = facts.schedule?;
+    if !schedule.job.is_overdue() {
+        return None;
+    }
+
     let is_in_use = facts.obstacle().is_some() || !facts.waiters.is_empty();
     if is_in_use {
         return None;
     }
+
     let tried_at = last_attempt(facts, schedule);
     let was_tried_since_due = tried_at.is_some_and(|at| !schedule.job.was_due_after(at));
     if was_tried_since_due {
         return None;
     }
+
     // A start that does not reach the store leaves no trace.
     let since = facts.time(tried_at.unwrap_or(schedule.job.since()));
     let headline = format!("no host has tried since {since}, or none has reached the store");
@@ -193,6 +206,7 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
         None => "check that cron is running on its hosts".to_owned(),
     };
     let mut diagnosis = Diagnosis::new(DiagnosisKind::NotTried, &headline, &step);
+
     if schedule.advice().was_started_late() {
         let advice = "if it always starts late, add --grace".to_owned();
         diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(advice, facts.old_host()));
@@ -200,6 +214,7 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     if let Some(run) = suggestions::run_untried_job(facts) {
         diagnosis = diagnosis.and(run);
     }
+
     let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
     let declare = NextStep::Command(format!(
         "crontab -l | {}",
@@ -213,14 +228,16 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
 /// Returns when a host last tried to run the job without success: it started, failed, or found
 /// the key busy.
 fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime> {
-    let has_never_succeeded = !schedule.job.records.was_ever_settled();
-    let started_at = schedule.advice().last_start().map(|(_host, at)| at);
-    let started_at = started_at.filter(|at| *at > schedule.job.since() || has_never_succeeded);
-    let refused_at = facts
-        .past
-        .refused_at
-        .filter(|at| *at > schedule.job.since());
-    let failed_at = schedule.job.failed_at().max(facts.recorded_failure());
+    let job = &schedule.job;
+    let has_never_succeeded = !job.records.was_ever_settled();
+
+    let started_at = schedule
+        .advice()
+        .last_start()
+        .map(|(_host, at)| at)
+        .filter(|at| *at > job.since() || has_never_succeeded);
+    let refused_at = facts.past.refused_at.filter(|at| *at > job.since());
+    let failed_at = job.failed_at().max(facts.recorded_failure());
     failed_at.max(refused_at).max(started_at)
 }
 
@@ -234,11 +251,13 @@ fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a st
 /// The last run has failed. The history has the details, but not every host writes one.
 fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
     let mut diagnosis = match (facts.recorded_failure(), &facts.past.last) {
-        (Some(failed_at), Some(run)) => failing_by_history(facts, run, failed_at),
-        _ => failing_by_schedule(facts),
-    }?;
-    let job = facts.schedule.map(|state| &state.job);
-    if let Some(host) = job.and_then(|job| job.preferred_host_that_failed()) {
+        (Some(failed_at), Some(run)) => failing_by_history(facts, run, failed_at)?,
+        _ => failing_by_schedule(facts)?,
+    };
+
+    if let Some(schedule) = facts.schedule
+        && let Some(host) = schedule.job.preferred_host_that_failed()
+    {
         diagnosis.headline += &format!(
             "; {} is preferred, so it gets the next run too",
             plain(host)
@@ -253,6 +272,7 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
     if !failure_matters(facts, run, failed_at) {
         return None;
     }
+
     let who = &run.claimant;
     if run.ending == Ending::Expired {
         let start = facts.time(run.grant_time().unwrap_or(failed_at));
@@ -260,18 +280,16 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
         let rerun = Rerun::on_another_host(who);
         return Some(rerun.diagnosis(facts, DiagnosisKind::HostDied, &headline));
     }
-    let how = match (run.ending, run.status, run.signal) {
-        (Ending::Exited, Some(status), _) => format!("exit {status}"),
-        (Ending::Signaled, _, Some(signal)) => signals::name(signal),
-        (ending, ..) => ending.as_str().to_owned(),
-    };
-    let host = &who.host;
-    let since = facts.time(facts.past.failing_since.unwrap_or(failed_at));
+
     let past = facts.past;
+    let since = facts.time(past.failing_since.unwrap_or(failed_at));
     // Only an unscheduled job is excused for being stopped. A scheduled job has to succeed.
     if past.own_failures() < 2 && facts.schedule.is_none() {
         return Some(stopped_runs(facts, run, &since));
     }
+
+    let host = &who.host;
+    let how = describe_ending(run);
     let headline = match past.failures {
         1 if past.was_interrupted() => {
             format!("the last run was interrupted at {since} on {host} ({how})")
@@ -280,12 +298,21 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
         RUNS.. => format!("failed {RUNS} times or more, last on {host} ({how})"),
         count => format!("failed {count} times since {since}, last on {host} ({how})"),
     };
+
     let rerun = if past.was_interrupted() {
         Rerun::as_before(Some(who))
     } else {
         Rerun::after_a_fix(Some(who))
     };
     Some(rerun.diagnosis(facts, DiagnosisKind::Failing, &headline))
+}
+
+fn describe_ending(run: &Entry) -> String {
+    match (run.ending, run.status, run.signal) {
+        (Ending::Exited, Some(status), _) => format!("exit {status}"),
+        (Ending::Signaled, _, Some(signal)) => signals::name(signal),
+        (ending, ..) => ending.as_str().to_owned(),
+    }
 }
 
 /// Several runs of a job without a schedule have had no success, but mostly because they were stopped.
@@ -299,6 +326,7 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
     } else {
         ""
     };
+
     let host = &last_run.claimant.host;
     let headline = format!("since {since}, {stopped}{failed}, last on {host}");
     let step = "if nobody has meant to stop it, check whether its caller times it out";
@@ -312,6 +340,7 @@ fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: StoreTime) -
     if is_old && !is_scheduled {
         return false;
     }
+
     match facts.oldest_row(Holder::is_running) {
         // If the current run has lasted much longer than the failed one, it is past the point of failure.
         Some(running) => {
@@ -327,6 +356,7 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     }
     let schedule = facts.schedule?;
     let failure = schedule.job.records.last_failure()?;
+
     let failed_at = facts.time(failure.at);
     let mut headline = if schedule.job.has_recorded_interruption() {
         format!("the last run was interrupted at {failed_at}")
@@ -341,6 +371,7 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     if let Some(status) = failure.exit {
         headline += &format!(" (exit {status})");
     }
+
     let rerun = if schedule.job.has_recorded_interruption() {
         Rerun::as_before(None)
     } else {
@@ -362,6 +393,7 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
     {
         headline += &format!(", {host} started it at {} without a result", facts.time(at));
     }
+
     let rerun = Rerun::as_before(facts.last_runner());
     Some(rerun.diagnosis(facts, DiagnosisKind::Late, &headline))
 }
@@ -370,10 +402,10 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
 fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
     let missed = schedule.missed()?;
-    if missed.is_notified {
+    if missed.is_notified || !is_recent(missed.last, schedule) {
         return None;
     }
-    is_recent(missed.last, schedule).then(|| describe_misses(missed, facts))
+    Some(describe_misses(missed, facts))
 }
 
 /// Returns whether a due time is recent enough to report.
@@ -384,6 +416,7 @@ pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
 pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
     let times = missed_times(missed, facts.now);
     let headline = format!("it runs again, but had no success {times}");
+
     let begun_on = facts
         .schedule
         .and_then(|state| state.job.host_of_only_run_in(missed));
