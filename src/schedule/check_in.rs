@@ -50,12 +50,14 @@ impl CheckIn {
             row.set_times(answer.start.period(), answer.start.cron_expression());
             row.clone().write(rows);
         }
+
         if let Some(records) = state.records_after_abandoned_run(self.stage, &answer) {
             records.write_schedule(row, rows);
         }
         state.coverage.clone().write(rows, now);
         state.evidence.clone().write(rows, now);
         state.job.records.write_changes(&stored, rows, now);
+
         state.answer = Some(Box::new(answer));
         state
     }
@@ -89,6 +91,7 @@ impl ScheduleState {
         // Before a run begins, because the advice compares the start with the last run.
         let mut observer = Observer::new(&mut self.job, &mut self.evidence);
         let mut remarks = observer.observe(stage, &decision, &holders);
+
         let mut start = decision.start.clone();
         self.exclude_interrupted_run_from_maintenance(&holders);
         if let Some(token) = decision.begins_run(stage) {
@@ -98,19 +101,16 @@ impl ScheduleState {
         self.follow_block(&holders);
         self.extend_maintenance_to(&start, &holders);
         self.follow_hang(&holders);
+
         let gives_up = stage == Stage::Refused && decision.skip_reason.is_none();
-        let is_blocked = holders.iter().any(|row| row.state == State::Blocked);
-        remarks.is_obstacle_reported = gives_up
-            && !start.trigger.is_manual()
-            && if is_blocked {
-                self.has_reported_block(&start, &holders)
-            } else {
-                self.has_reported_hang(&start, &holders)
-            };
+        remarks.is_obstacle_reported =
+            gives_up && !start.trigger.is_manual() && self.has_reported_obstacle(&start, &holders);
+
         let skip_reason = decision.skip_reason.as_ref();
         start.admission.reports_interruption = skip_reason.is_some_and(SkipReason::is_out_of_tries)
             && !start.trigger.is_manual()
             && self.reports_abandoned_run(&start, &holders);
+
         remarks.old_host.clone_from(&self.old_host);
         CheckedIn {
             start,
@@ -118,6 +118,16 @@ impl ScheduleState {
             skip_reason: decision.skip_reason,
             polls: decision.polls,
             remarks,
+        }
+    }
+
+    /// Returns whether another start has reported the block or the run that turns this one away. If not,
+    /// records this start as the reporter.
+    fn has_reported_obstacle(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
+        if holders.iter().any(|row| row.state == State::Blocked) {
+            self.has_reported_block(start, holders)
+        } else {
+            self.has_reported_hang(start, holders)
         }
     }
 
@@ -129,32 +139,39 @@ impl ScheduleState {
         if !matches!(stage, Stage::Granted(_)) || !is_forbidden {
             return None;
         }
+
         let run = self.job.interrupted_run_for(&answer.start, &[])?;
-        (run.token > self.job.records.last_ended()).then(|| {
-            let mut job = self.job.clone();
-            job.open_due_time(&answer.start);
-            job.records.finish_dead_run(&run, job.now);
-            job.records
-        })
+        if run.token <= self.job.records.last_ended() {
+            return None;
+        }
+
+        let mut job = self.job.clone();
+        job.open_due_time(&answer.start);
+        job.records.finish_dead_run(&run, job.now);
+        Some(job.records)
     }
 }
 
 impl ScheduledJob {
     /// Records that a start begins its run. If it restarts an interrupted run, stores that run's
-    /// host in `due`.
+    /// host in `start.admission.restart_of`.
     pub(super) fn begin_run(&mut self, start: &mut ScheduledStart, token: Token) {
-        let (is_manual, limits_starts) = (start.trigger.is_manual(), start.policy.limits_starts());
+        let is_manual = start.trigger.is_manual();
+        let limits_starts = start.policy.limits_starts();
+
         if let Some(run) = self.interrupted_run_for(start, &[]) {
             self.records
                 .add_restart(&run, start.host(), is_manual, limits_starts);
             start.admission.restart_of = Some(run.job.host);
         }
+
         if !is_manual {
             self.records.set_limits_starts(limits_starts);
             self.records.set_latest_start(start.policy.latest_start);
             self.records
                 .set_preferred_host(start.policy.preferred_host.clone());
         }
+
         if start.policy.at_most_once {
             let run = BegunRun {
                 stamp: start.stamp(),
@@ -165,9 +182,11 @@ impl ScheduledJob {
             self.records
                 .add_only_run(run, self.now.taken_as_host_time(), next_due);
         }
+
         if self.records.has_begun(start, token) {
             return;
         }
+
         // This start has the lock, so a run without a result was interrupted.
         let interruptions = self.runs_without_result(start);
         let record = self.records.record_or_add(start);

@@ -11,12 +11,13 @@ use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
 /// Records the end of a scheduled run. A duplicate report, or one that arrives after a later run's,
 /// does not overwrite newer records.
 pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, now: Now) {
-    let stored = ScheduleRow::read(rows);
-    let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, start, now));
+    let stored = ScheduleRow::read(rows)
+        .unwrap_or_else(|| last_success::first_row(&entry.grant.key, start, now));
     let mut state = ScheduleState::from_records(&stored, rows, now);
     if state.job.is_stale(entry, start) {
         return;
     }
+
     let mut row = ScheduleRow::after_run(rows, entry, now);
     let (coverage, gap) = state.coverage_after(entry, start, stored.token());
     state.job.finish_run(entry, start);
@@ -28,6 +29,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, n
     if let Some(gap) = gap {
         state.job.records.add_gap(gap);
     }
+
     state.job.records.write(row, rows, now);
     coverage.write(rows, now);
 }
@@ -39,6 +41,7 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     // Count the missed due times now, before `note_end` overwrites the previous success.
     if is_unscheduled_success && let Some(mut before) = ScheduleState::of(rows, now) {
         before.exclude_interrupted_run_from_maintenance(&rules::holders(rows, now));
+
         let began = before.job.now - entry.held;
         let start = ScheduledStart::starting_at(before.job.every(), began.taken_as_host_time());
         JobRecords::update(rows, now, |records| {
@@ -50,11 +53,13 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
                 records.record_or_add(&start).settle();
             }
         });
+
         // A long job may share its lock with a short one that is scheduled.
         let mut coverage = before.coverage.clone();
         coverage.set_long_run(before.long_run_after(entry));
         coverage.write(rows, now);
     }
+
     last_success::note_end(rows, entry, now);
 }
 
@@ -81,6 +86,7 @@ impl ScheduledJob {
         let Some(tried) = self.tried(start) else {
             return false;
         };
+
         // A success counts however late it is reported, if its due time is still open.
         let settles_due_time =
             entry.succeeded() && !tried.is_settled && tried.stamp == start.stamp();
@@ -91,10 +97,10 @@ impl ScheduledJob {
     /// it.
     pub(super) fn open_due_time(&mut self, start: &ScheduledStart) {
         // Each run after a success begins a new interval.
-        if self
+        let is_new_due_time = self
             .tried(start)
-            .is_none_or(|tried| tried.is_settled && start.is_interval())
-        {
+            .is_none_or(|tried| tried.is_settled && start.is_interval());
+        if is_new_due_time {
             self.records.try_due(start.stamp());
         }
     }
@@ -105,20 +111,21 @@ impl ScheduledJob {
         if start.end_cause == JobEndCause::Interrupted && self.records.last_run().is_none() {
             self.begin_run(&mut start.clone(), entry.grant.token);
         }
+
         self.open_due_time(start);
-        let (records, is_manual) = (&mut self.records, start.trigger.is_manual());
-        records.finish_run(
+        self.records.finish_run(
             entry,
             start.due_at,
             start.identity.id,
-            is_manual,
+            start.trigger.is_manual(),
             start.end_cause,
             self.now,
         );
+
         if entry.succeeded() {
-            records.record_or_add(start).settle();
+            self.records.record_or_add(start).settle();
         } else if uses_up_a_try(entry, start) {
-            records.use_up_try();
+            self.records.use_up_try();
         }
     }
 
@@ -136,12 +143,11 @@ fn uses_up_a_try(entry: &Entry, start: &ScheduledStart) -> bool {
         entry.ending,
         Ending::Exited | Ending::Signaled | Ending::Timeout
     );
-    is_fault_of_job
-        && matches!(
-            start.end_cause,
-            JobEndCause::Finished | JobEndCause::Cancelled
-        )
-        && !start.trigger.is_manual()
+    let is_finished_or_cancelled = matches!(
+        start.end_cause,
+        JobEndCause::Finished | JobEndCause::Cancelled
+    );
+    is_fault_of_job && is_finished_or_cancelled && !start.trigger.is_manual()
 }
 
 #[cfg(test)]

@@ -33,6 +33,7 @@ impl ScheduleState {
         if start.admission.skew != 0 {
             return (coverage, None);
         }
+
         let mut lines = coverage.replaced_lines().to_vec();
         if !coverage.knows_of(last_success) {
             // Some successes did not update this record, and only the last is known. So assume that every
@@ -41,7 +42,9 @@ impl ScheduleState {
                 line.follow_until(self.job.since().taken_as_host_time(), |_| true);
             }
         }
-        lines.extend(self.line_replaced_by(start));
+        if let Some(replaced) = self.line_replaced_by(start) {
+            lines.push(replaced);
+        }
 
         let mut gap = None;
         let mut token = last_success;
@@ -56,6 +59,7 @@ impl ScheduleState {
         {
             coverage.set_maintenance(Some(block.after_failure(self.job.now)));
         }
+
         lines.retain(|line| line.is_followed(self.job.now));
         coverage.set_replaced_lines(lines, token);
         (coverage, gap)
@@ -65,8 +69,8 @@ impl ScheduleState {
     /// host's clock is unchecked for intervals, and a fast clock would invent a gap. The store gives only
     /// an upper bound, because the report of the run's end may have been delayed.
     fn without_lead_of_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
-        let latest = self.job.now - entry.held - entry.waited.unwrap_or_default();
-        let latest = latest.taken_as_host_time();
+        let waited = entry.waited.unwrap_or_default();
+        let latest = (self.job.now - entry.held - waited).taken_as_host_time();
         if start.is_interval() && start.started > latest {
             return start.moved(start.every.clone(), latest);
         }
@@ -82,18 +86,18 @@ impl ScheduleState {
         if stays || known.iter().any(|line| line.has_fields_of(calendar)) {
             return None;
         }
-        let is_back_in_time = |line: &ReplacedLine| {
-            line.is_line_of(start) && start.previous.taken_as_store_time() <= line.since
-        };
+
         let next = self.job.due_at_current_times().taken_as_host_time();
         let mut line =
             ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next);
-        line.alternates = known.iter().any(is_back_in_time);
+        line.alternates = known.iter().any(|other| {
+            other.is_line_of(start) && start.previous.taken_as_store_time() <= other.since
+        });
+
         // A line that was only declared may count from a due time that the last success has covered.
-        let mut started = self.job.records.due_times().iter();
-        if !started.any(|record| record.stamp.at == next)
-            && let Some(success) = self.job.last_success_before(start)
-        {
+        let records = self.job.records.due_times();
+        let was_started = records.iter().any(|record| record.stamp.at == next);
+        if !was_started && let Some(success) = self.job.last_success_before(start) {
             line.follow_until(success, |_| true);
         }
         Some(line)
@@ -105,42 +109,49 @@ impl ScheduleState {
         lines: &mut Vec<ReplacedLine>,
         start: &ScheduledStart,
     ) -> Option<Missed> {
-        let is_own = |line: &ReplacedLine| line.is_line_of(start);
-        let own_line = lines.iter().position(is_own).map(|at| lines.remove(at));
-        let gap = match own_line {
-            Some(line) => self.missed_by(&line, start),
+        let gap = match lines.iter().position(|line| line.is_line_of(start)) {
+            Some(index) => {
+                let own_line = lines.remove(index);
+                self.missed_by(&own_line, start)
+            }
             None => self.missed_before(start),
         };
+
         // Lines that share runs also share gaps. Excuse due times in `gap`, to report them only
         // once.
-        let is_in_gap = |other: &ScheduledStart| {
-            gap.is_some_and(|gap| {
-                gap.last.taken_as_host_time() > other.earliest()
-                    && gap.first.taken_as_host_time()
-                        < other.due_at + other.due_at.since(other.earliest())
-            })
-        };
         for line in lines {
-            line.follow_until(start.due_at, is_in_gap);
+            line.follow_until(start.due_at, |other| {
+                gap.is_some_and(|gap| is_in_gap(other, gap))
+            });
         }
         gap
     }
 
-    /// Returns the due times that a replaced line has missed until its own success for `due`.
+    /// Returns the due times that a replaced line has missed before `start`, its own next success.
     fn missed_by(&self, line: &ReplacedLine, start: &ScheduledStart) -> Option<Missed> {
         // This host may be in a different time zone from the host that last ran the line.
-        let next = ScheduledStart::starting_at(start.every.clone(), line.next);
-        let first = if line.next < next.due_at + next.spacing() / 2 {
-            next.due_at
+        let expected = ScheduledStart::starting_at(start.every.clone(), line.next);
+        let first = if line.next < expected.due_at + expected.spacing() / 2 {
+            expected.due_at
         } else {
-            next.next
+            expected.next
         };
+
         let lately = Missed::between(first.taken_as_store_time(), start);
-        let gap = line.missed.into_iter().chain(lately).reduce(Missed::and)?;
+        let gap = Missed::join(line.missed, lately)?;
+
         // A repeated call brings the same gap again.
         let is_known = self.missed().is_some_and(|known| known.last == gap.last);
         if is_known { None } else { Some(gap) }
     }
+}
+
+/// Returns whether the due time of `start` lies in another line's gap, or near enough to share a run
+/// with its first or last due time.
+fn is_in_gap(start: &ScheduledStart, gap: Missed) -> bool {
+    let earliest = start.earliest();
+    let latest = start.due_at + start.due_at.since(earliest);
+    gap.last.taken_as_host_time() > earliest && gap.first.taken_as_host_time() < latest
 }
 
 impl ReplacedLine {
@@ -165,11 +176,11 @@ impl ReplacedLine {
     /// For lines that alternate, the limit is the one by which starts share a run
     /// (`ScheduledStart::earliest`).
     fn reach(&self, start: &ScheduledStart) -> Duration {
-        let of_starts = start.due_at.since(start.earliest());
+        let sharing_limit = start.due_at.since(start.earliest());
         if self.alternates {
-            of_starts
+            sharing_limit
         } else {
-            of_starts.max(start.spacing().min(DAY) / 2 + MINUTE)
+            sharing_limit.max(start.spacing().min(DAY) / 2 + MINUTE)
         }
     }
 
@@ -189,6 +200,7 @@ impl ReplacedLine {
         let Some(calendar) = self.calendar() else {
             return;
         };
+
         let mut start = ScheduledStart::starting_at(Every::Calendar(calendar.clone()), self.next);
         start.policy.grace = self.grace();
         for _ in 0..MISSED_MAX {
@@ -199,7 +211,7 @@ impl ReplacedLine {
             }
             if success >= start.due_at + reach && !is_excused(&start) {
                 let missed = Missed::once(start.due_at.taken_as_store_time());
-                self.missed = Some(self.missed.map_or(missed, |earlier| earlier.and(missed)));
+                self.missed = Missed::join(self.missed, Some(missed));
             }
             start = start.following();
         }

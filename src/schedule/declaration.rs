@@ -53,7 +53,10 @@ impl DeclaredJob {
 
     fn zones_checksum(&self) -> Option<u32> {
         let texts = BTreeSet::from_iter(self.calendars().map(Calendar::to_string));
-        (!texts.is_empty()).then(|| crc32fast::hash(String::from_iter(texts).as_bytes()))
+        if texts.is_empty() {
+            return None;
+        }
+        Some(crc32fast::hash(String::from_iter(texts).as_bytes()))
     }
 
     /// Returns the new schedule and the moment from which it applies, or `None` if it is already
@@ -84,14 +87,22 @@ impl DeclaredJob {
         job: &ScheduledJob,
         from: StoreTime,
     ) -> Option<Calendar> {
-        let next = |calendar: &Calendar| calendar.next(from);
-        let still_holds = self.calendars().any(|it| next(it) == next(stored))
+        let stored_due = stored.next(from);
+        let is_possible = self.calendars().any(|it| it.next(from) == stored_due);
+        if is_possible
             && !job
                 .records
-                .was_declared_in_other_zones(self.zones_checksum());
-        let due_last = self.calendars().max_by_key(|it| next(it))?;
-        let is_safe = self.names_zone || next(due_last) > next(stored);
-        (!still_holds && is_safe).then(|| due_last.clone())
+                .was_declared_in_other_zones(self.zones_checksum())
+        {
+            return None;
+        }
+
+        let due_last = self.calendars().max_by_key(|it| it.next(from))?;
+        if self.names_zone || due_last.next(from) > stored_due {
+            Some(due_last.clone())
+        } else {
+            None
+        }
     }
 }
 
@@ -110,16 +121,16 @@ pub(crate) fn declare(
     declarer: &Declarer,
     now: Now,
 ) {
-    let start_by =
-        |every| ScheduledStart::starting_at(every, now.store_time().taken_as_host_time());
+    let declared_at = now.store_time().taken_as_host_time();
     let stored_row = ScheduleRow::read(rows);
     let is_known = stored_row.is_some();
-    let mut row = stored_row
-        .unwrap_or_else(|| last_success::first_row(key, &start_by(job.every.clone()), now));
+    let mut row = stored_row.unwrap_or_else(|| {
+        let start = ScheduledStart::starting_at(job.every.clone(), declared_at);
+        last_success::first_row(key, &start, now)
+    });
     let stored =
         ScheduleState::from_records(&row, rows, now).with_holders(&rules::holders(rows, now));
     let mut records = stored.job.records.clone();
-    let mut since = None;
 
     let new_times = if is_known {
         job.times_that_replace(&stored.job)
@@ -127,18 +138,21 @@ pub(crate) fn declare(
         Some((job.every.clone(), now.store_time()))
     };
     let is_edit = is_known && (new_times.is_some() || records.grace() != job.grace);
+
+    let mut since = None;
     if let Some((every, from)) = new_times {
-        let start = start_by(every);
+        let start = ScheduledStart::starting_at(every, declared_at);
         // A job that is overdue stays so.
-        match stored.job.open_gap().filter(|_| is_known) {
-            Some(missed) => records.note_overdue_edit(now.store_time(), missed),
-            None => since = Some(from),
+        match stored.job.open_gap() {
+            Some(missed) if is_known => records.note_overdue_edit(now.store_time(), missed),
+            _ => since = Some(from),
         }
         Resolution::forget_interval(&row, rows, now);
         row.set_times(start.period(), start.cron_expression());
         row.write(rows);
         records.follow_line_of(&start);
     }
+
     records.declare(
         declarer.crontab,
         &declarer.host,
@@ -151,6 +165,7 @@ pub(crate) fn declare(
     records.set_grace(job.grace);
     records.set_latest_start(job.latest_start);
     records.write_changes(&stored.job.records, rows, now);
+
     if let Some(mut declared) = ScheduleState::of(rows, now) {
         declared.keep_verdict_on_maintenance(&stored);
         declared.coverage.write(rows, now);
@@ -166,18 +181,13 @@ impl ScheduleState {
     /// Returns whether the declarer's host is the only one known to have declared or started the
     /// job.
     pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
+        let job = &self.job;
         let short_name = identity::short_host(&declarer.host);
-        self.job.records.is_declared_only_by(&declarer.host)
-            && self
-                .job
-                .last_host()
-                .is_none_or(|host| host == declarer.host)
-            && self
-                .job
-                .records
-                .due_times()
-                .iter()
-                .all(|due| due.host == short_name)
+        let due_times = job.records.due_times();
+
+        job.records.is_declared_only_by(&declarer.host)
+            && job.last_host().is_none_or(|host| host == declarer.host)
+            && due_times.iter().all(|record| record.host == short_name)
     }
 }
 

@@ -12,21 +12,20 @@ impl ScheduleState {
     /// Clears the record of a report once the block is gone, or the run has finished or been replaced.
     pub(super) fn follow_hang(&mut self, holders: &[Holder]) {
         let interrupted = self.job.interrupted_run(holders).map(|run| run.token);
-        self.coverage.forget_run_report(|run| {
-            let mut leases = holders
-                .iter()
-                .filter(|row| row.state.is_live() || row.state == State::Blocked);
-            interrupted != Some(run) && !leases.any(|row| row.grant.token == run)
-        });
+        self.coverage
+            .forget_run_report(|run| interrupted != Some(run) && !is_in_force(run, holders));
     }
 
     /// Returns whether another start has recently reported the run that holds the key. If not, records
     /// this start as the reporter.
     pub(super) fn has_reported_hang(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
-        renewing_run(holders).is_some_and(|run| {
-            let is_of_job = self.job.is_lease_of_job(run, Some(start));
-            !self.reports(is_of_job.then_some(run.grant.token), start)
-        })
+        let Some(run) = renewing_run(holders) else {
+            return false;
+        };
+
+        let is_of_job = self.job.is_lease_of_job(run, Some(start));
+        let run_of_job = is_of_job.then_some(run.grant.token);
+        !self.reports(run_of_job, start)
     }
 
     /// Returns whether this start has to report the interrupted run. Called when the job is out of
@@ -36,8 +35,10 @@ impl ScheduleState {
         start: &ScheduledStart,
         holders: &[Holder],
     ) -> bool {
-        let run = self.job.interrupted_run_for(start, holders);
-        run.is_some_and(|run| self.reports(Some(run.token), start))
+        match self.job.interrupted_run_for(start, holders) {
+            Some(run) => self.reports(Some(run.token), start),
+            None => false,
+        }
     }
 
     pub(super) fn reports(&mut self, run: Option<Token>, start: &ScheduledStart) -> bool {
@@ -45,6 +46,14 @@ impl ScheduleState {
         self.coverage
             .claim_run_report(run, start.identity.id, start.started, has_expired)
     }
+}
+
+/// Returns whether the lease or the block with this token still holds the key.
+fn is_in_force(token: Token, holders: &[Holder]) -> bool {
+    holders
+        .iter()
+        .filter(|row| row.state.is_live() || row.state == State::Blocked)
+        .any(|row| row.grant.token == token)
 }
 
 #[cfg(test)]

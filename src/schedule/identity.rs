@@ -86,14 +86,17 @@ fn without_host(command: &str, host: &str) -> String {
 
 /// Removes each number that passes a test. A number may have separators, as `2027-01-05` has.
 fn without_numbers(text: &str, is_removed: fn(&[char]) -> bool) -> String {
-    let is_part_of_number = |c: &char| c.is_ascii_digit() || "-:._".contains(*c);
     let letters = Vec::from_iter(text.chars());
     // Each number is a group, and so is each other character.
-    let groups = letters.chunk_by(|a, b| is_part_of_number(a) && is_part_of_number(b));
-    groups
+    letters
+        .chunk_by(|a, b| is_part_of_number(*a) && is_part_of_number(*b))
         .filter(|group| !is_removed(group))
         .flatten()
         .collect()
+}
+
+fn is_part_of_number(letter: char) -> bool {
+    letter.is_ascii_digit() || "-:._".contains(letter)
 }
 
 /// A short number is part of a job's id, because `--shard 2` tells jobs apart.
@@ -104,8 +107,13 @@ fn is_long(number: &[char]) -> bool {
 /// Recognizes `02:00:01` and `1799028001`, but neither a port nor an address.
 fn is_time_of_day(number: &[char]) -> bool {
     let colons = number.iter().filter(|c| **c == ':').count();
-    let mut runs = number.split(|c| !c.is_ascii_digit());
-    colons >= 2 || runs.any(|digits| digits.len() >= TIMESTAMP_DIGITS)
+    if colons >= 2 {
+        return true;
+    }
+
+    number
+        .split(|c| !c.is_ascii_digit())
+        .any(|digits| digits.len() >= TIMESTAMP_DIGITS)
 }
 
 /// Removes `word` wherever it is not part of a longer word.

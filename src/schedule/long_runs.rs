@@ -23,11 +23,13 @@ impl ScheduleState {
     /// Returns a due time that was skipped because of an unexpectedly long run. `is_idle` says that no
     /// host holds the key or waits for it.
     pub(crate) fn skipped_due_time(&self, is_idle: bool) -> Option<StoreTime> {
-        let (job, overrun) = (&self.job, self.overrun()?);
+        let job = &self.job;
+        let overrun = self.overrun()?;
         let due = overrun.skipped?.taken_as_store_time();
         if overrun.skipped != overrun.open {
             return Some(due);
         }
+
         let have_hosts_given_up =
             is_idle && job.now > job.end_of_wait(due) && job.is_past_grace(due, job.now);
         let is_over = have_hosts_given_up || job.now >= job.next_due(due);
@@ -47,8 +49,9 @@ impl ScheduleState {
     fn long_run(&self) -> Option<LongRun> {
         let remembered =
             LONG_RUN_REMEMBERED.max(self.job.interval().saturating_mul(PERIODS_REMEMBERED));
-        let is_recent = |run: &LongRun| self.job.now.since(run.ended) <= remembered;
-        self.coverage.long_run().filter(is_recent)
+        self.coverage
+            .long_run()
+            .filter(|run| self.job.now.since(run.ended) <= remembered)
     }
 
     /// Returns the longest recent success, including this one. The record changes only for a much
@@ -56,9 +59,11 @@ impl ScheduleState {
     pub(super) fn long_run_after(&self, success: &Entry) -> Option<LongRun> {
         let known = self.long_run();
         let earlier = known.unwrap_or_default();
-        let (took, longest) = (to_millis(success.held), to_millis(earlier.took()));
+        let took = to_millis(success.held);
+        let longest = to_millis(earlier.took());
         let is_longer = took > longest.saturating_add(longest / 4);
         let confirms = took >= longest / 2 && self.job.now.since(earlier.ended) >= DAY;
+
         // A run of up to a minute never counts as too long, so it needs no record.
         if success.held <= MINUTE || !(is_longer || confirms) {
             return known;
@@ -77,25 +82,36 @@ impl ScheduleState {
             overrun.skipped.take_if(|skipped| *skipped == open);
             overrun.count = overrun.count.saturating_sub(1);
         }
-        let passed = start.due_times_until(start.started.max(self.job.now.taken_as_host_time()));
+
         let now = self.job.now.taken_as_host_time();
         // Cron follows the time of day, which may have been stepped during the run. For an interval
         // job, use the store's clock, because the host's is unchecked.
-        let began = match entry.waited.filter(|_| !start.is_interval()) {
-            Some(waited) => start.started + waited,
-            None => now - entry.held,
+        let began = match entry.waited {
+            Some(waited) if !start.is_interval() => start.started + waited,
+            _ => now - entry.held,
         };
-        let mut during_run = passed.filter(|at| *at > began).take(MISSED_MAX).peekable();
-        let first = during_run.peek().copied();
-        let Some((count, last)) = (1..).zip(during_run).last() else {
+        let mut during_run = start
+            .due_times_until(start.started.max(now))
+            .filter(|at| *at > began)
+            .take(MISSED_MAX);
+        let Some(first) = during_run.next() else {
             return overrun;
         };
-        let before = overrun.unwrap_or_default().count;
+
+        let mut count = 1;
+        let mut last = first;
+        for due_time in during_run {
+            count += 1;
+            last = due_time;
+        }
+
+        let count_before = overrun.unwrap_or_default().count;
+        let is_expected = expects_overrun(start, entry, now.since(began));
         Some(Overrun {
-            count: before.saturating_add(count),
+            count: count_before.saturating_add(count),
             ended: self.job.now,
             open: Some(last),
-            skipped: first.filter(|_| !expects_overrun(start, entry, now.since(began))),
+            skipped: if is_expected { None } else { Some(first) },
         })
     }
 }

@@ -32,6 +32,7 @@ impl ScheduleState {
         let record = self.job.records.record(start);
         let is_first_start = record.is_some_and(|it| it.started() == start.started)
             && self.job.records.run_for(start).is_none();
+
         // Each start of an interval job is its own due time, so use the due time that the store
         // expects: one interval after the last run.
         let (due_at, is_on_time) = if start.is_interval() {
@@ -41,6 +42,7 @@ impl ScheduleState {
         } else {
             (start.due_at.taken_as_store_time(), start.is_on_time())
         };
+
         if let Some(mut maintenance) = self.coverage.maintenance()
             && maintenance.from >= due_at + MINUTE
             && maintenance.from <= start.started.taken_as_store_time()
@@ -58,7 +60,8 @@ impl ScheduleState {
     /// Keeps the first open due time excused when a change of zone moves it. The state `before` the
     /// change decides whether maintenance covers that due time, because cron used the old times.
     pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
-        let (old, new) = (before.job.due_at(), self.job.due_at());
+        let old = before.job.due_at();
+        let new = self.job.due_at();
         if let Some(mut maintenance) = self.coverage.maintenance()
             && before.is_maintenance(old, old)
             && !self.is_maintenance(new, new)
@@ -76,23 +79,27 @@ impl ScheduleState {
             known.until = known.until.min(self.job.now);
             return Some(known);
         };
+
         let until = self.job.now + block.remaining;
-        let is_same = |known: Maintenance| {
+        let is_same_block = known.is_some_and(|known| {
             known.until > self.job.now && distance(known.until, until) < MINUTE
-        };
-        if known.is_some_and(is_same) {
+        });
+        if is_same_block {
             return known;
         }
+
         // Two blocks are one window unless the job was due between them.
         let began = self.job.now - block.held;
-        let continued = known.filter(|known| self.job.next_due(known.until) >= began);
-        let from = continued.map_or(began, |known| known.from.min(began));
+        let from = match known {
+            Some(known) if self.job.next_due(known.until) >= began => known.from.min(began),
+            _ => began,
+        };
+
         let maintenance = Maintenance::new(from, until);
-        Some(
-            self.job
-                .failed_at()
-                .map_or(maintenance, |at| maintenance.after_failure(at)),
-        )
+        match self.job.failed_at() {
+            Some(failed_at) => Some(maintenance.after_failure(failed_at)),
+            None => Some(maintenance),
+        }
     }
 
     /// Returns whether [`note_block`] would change anything.
@@ -124,9 +131,13 @@ impl ScheduleState {
         if due_at > until || !self.is_maintenance(due_at, due_at) {
             return None;
         }
+
         let due_again = self.job.next_due(until);
         let is_running = self.job.has_timely_run(due_again);
-        (is_running || !self.job.was_due_after(until)).then_some(until)
+        if !is_running && self.job.was_due_after(until) {
+            return None;
+        }
+        Some(until)
     }
 
     /// Returns when the last maintenance has ended, or the present if it goes on.
@@ -141,7 +152,10 @@ impl ScheduleState {
         let due = job.open_due_time_before(end)?;
         let has_had_its_run =
             job.may_have_begun(due, job.now) && (is_running || job.failed_at() >= Some(due));
-        (end <= job.end_of_wait(due) && !has_had_its_run).then_some(due)
+        if end > job.end_of_wait(due) || has_had_its_run {
+            return None;
+        }
+        Some(due)
     }
 
     /// Returns whether maintenance has covered the due times from `first` to `last`.

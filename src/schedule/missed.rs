@@ -42,6 +42,7 @@ impl ScheduleState {
     /// last recorded success is older, or `at` lies in a gap after the due time `known`.
     pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
         let job = &self.job;
+
         // A resolution does not settle a due time that is within its grace. The lost success may have
         // been for that due time.
         let resolution = job.records.resolution.as_ref();
@@ -52,59 +53,60 @@ impl ScheduleState {
         {
             return false;
         }
+
         // The schedule was created again after the success, as after `retire`.
         if !job.records.was_ever_settled() && job.since() > at {
             return false;
         }
+
         // The servers of a quorum each have their own clock.
-        if job
+        let records_end_earlier = job
             .last_success()
-            .is_none_or(|(_, last)| last + MINUTE < at)
-        {
+            .is_none_or(|(_, last)| last + MINUTE < at);
+        if records_end_earlier {
             return true;
         }
+
         // The gap of one line may span the successes of another.
-        let has_success_from = |first: StoreTime| {
-            let mut successes = job
-                .records
-                .due_times()
-                .iter()
-                .filter(|record| record.is_settled());
-            successes.any(|record| (first..=at).contains(&record.stamp.at.taken_as_store_time()))
-        };
-        let mut gaps = job.records.gaps();
-        gaps.any(|(first, last)| last > known && first <= at && !has_success_from(first))
+        job.records
+            .gaps()
+            .any(|(first, last)| last > known && first <= at && !job.has_success_between(first, at))
     }
 
     /// Returns the gravest kind among the gaps after the due time `known`. A forgotten gap counts as lost.
     pub(crate) fn kind_of_gaps_after(&self, known: StoreTime) -> MissKind {
         let gaps = self.job.records.gaps_after(known).unwrap_or_default();
-        let kinds = gaps
-            .into_iter()
-            .map(|(first, last)| self.kind_of_gap(first, last));
-        kinds.max().unwrap_or(MissKind::Lost)
+        gaps.into_iter()
+            .map(|(first, last)| self.kind_of_gap(first, last))
+            .max()
+            .unwrap_or(MissKind::Lost)
     }
 
     /// Removes an interrupted run's due time from the maintenance window. Maintenance excuses only
     /// runs that it kept from starting. This must be stored in the window, because the next run
     /// overwrites the record of the interrupted one.
     pub(super) fn exclude_interrupted_run_from_maintenance(&mut self, holders: &[Holder]) {
-        let (Some(maintenance), Some(run)) = (
-            self.coverage.maintenance(),
-            self.job.interrupted_run(holders),
-        ) else {
+        let job = &self.job;
+        let Some(maintenance) = self.coverage.maintenance() else {
             return;
         };
-        let is_its_record = |record: &&DueRecord| record.stamp.at == run.due;
-        let record = self.job.records.due_times().iter().rfind(is_its_record);
+        let Some(run) = job.interrupted_run(holders) else {
+            return;
+        };
+
+        let record = job
+            .records
+            .due_times()
+            .iter()
+            .rfind(|record| record.stamp.at == run.due);
         // After a resolution, or a success without `--every`, the interrupted run is still recorded
         // as the last run.
         let is_settled = record.is_some_and(DueRecord::is_settled)
-            || (self.job.records.was_ever_settled()
-                && self.job.since() > run.started.taken_as_store_time());
+            || (job.records.was_ever_settled() && job.since() > run.started.taken_as_store_time());
+
         // A run for a later due time is outside the window anyway.
         let is_in_window = run.due.taken_as_store_time() <= maintenance.until;
-        let first = self.job.due_at();
+        let first = job.due_at();
         if is_in_window && !is_settled && self.is_maintenance(first, first) {
             self.coverage
                 .set_maintenance(Some(maintenance.after_failure(first)));
@@ -119,9 +121,10 @@ impl ScheduleState {
             ..Missed::once(first)
         };
         let has_begun = self.job.host_of_only_run_in(gap).is_some();
-        if self.job.tolerates_failure(first)
-            && !self.job.is_past_grace(first, self.job.next_due(last))
-        {
+
+        let is_tolerated = self.job.tolerates_failure(first)
+            && !self.job.is_past_grace(first, self.job.next_due(last));
+        if is_tolerated {
             MissKind::Harmless
         } else if self.is_maintenance(first, last) && !has_begun {
             MissKind::Planned
@@ -130,18 +133,19 @@ impl ScheduleState {
         }
     }
 
-    /// Returns the gap between the last success and a success for `due`, if there is a new one.
+    /// Returns the gap between the last success and a success of `start`, if there is a new one.
     pub(super) fn missed_before(&self, start: &ScheduledStart) -> Option<Missed> {
         // With a wrong clock, the two times cannot be compared.
         if start.admission.skew != 0 {
             return None;
         }
+
         let before_edit = self.job.records.overdue_edit().map(|edit| edit.missed);
         let gap = match (before_edit, self.missed_at_current_times(start)) {
-            (Some(earlier), Some(later)) => earlier.and(later),
             (Some(earlier), None) if start.replaces(earlier.last) => earlier.without_last()?,
-            (earlier, later) => earlier.or(later)?,
+            (earlier, later) => Missed::join(earlier, later)?,
         };
+
         // A repeated call brings the same gap again.
         let is_new = gap.last > self.missed().unwrap_or_default().last;
         is_new.then_some(gap)
@@ -159,49 +163,74 @@ impl ScheduleState {
             None => open,
         };
         let gap = Missed::between(first, start)?;
+
         let stored_fields = self.job.calendar.as_ref().map(Calendar::fields);
         if stored_fields.is_some() && stored_fields == start.calendar().map(Calendar::fields) {
             return Some(gap);
         }
-        let by_old_line = Missed::until(open, gap.last, &self.job.every());
-        by_old_line.filter(|it| it.count < gap.count).or(Some(gap))
+
+        match Missed::until(open, gap.last, &self.job.every()) {
+            Some(by_old_line) if by_old_line.count < gap.count => Some(by_old_line),
+            _ => Some(gap),
+        }
     }
 
-    /// Returns the first due time without a success, if it has a recorded start and is too far from `due`
-    /// to be replaced by it. Such a due time stays missed even if the line is edited.
+    /// Returns the first due time without a success, if a host has started the job for it, and the due time
+    /// of `start` is too far away to replace it. Such a due time stays missed even if the line is edited.
     fn started_due_time_before(&self, start: &ScheduledStart) -> Option<StoreTime> {
         let first = self.job.due_at_current_times();
-        let mut records = self.job.records.due_times().iter();
-        let was_started =
-            records.any(|it| it.stamp.at.taken_as_store_time() == first && !it.is_settled());
-        (was_started && !start.replaces(first)).then_some(first)
+        let records = self.job.records.due_times();
+        let was_started = records
+            .iter()
+            .any(|record| record.stamp.at.taken_as_store_time() == first && !record.is_settled());
+        if !was_started || start.replaces(first) {
+            return None;
+        }
+        Some(first)
     }
 
     /// Returns the first due time in the zone of `calendar`, for a job that has never succeeded. A
     /// job is declared in the zone in which it is due last, so it may really have been due earlier.
     fn first_due_time_in_own_zone(&self, calendar: &Calendar) -> Option<StoreTime> {
         let has_same_fields = self.job.calendar.as_ref()?.fields() == calendar.fields();
+        if !has_same_fields || self.job.records.was_ever_settled() {
+            return None;
+        }
+
         let due = calendar.last(self.job.due_at_current_times());
-        let edit = self.job.records.overdue_edit();
-        let known_since = edit.map_or(self.job.since(), |edit| edit.at);
-        (has_same_fields && !self.job.records.was_ever_settled() && due > known_since)
-            .then_some(due)
+        let known_since = match self.job.records.overdue_edit() {
+            Some(edit) => edit.at,
+            None => self.job.since(),
+        };
+        (due > known_since).then_some(due)
     }
 }
 
 impl ScheduledJob {
     /// Returns the due times that have had no success so far, if the job is overdue.
     pub(super) fn open_gap(&self) -> Option<Missed> {
-        self.late()?;
+        if !self.is_overdue() {
+            return None;
+        }
+
         let before_edit = self.records.overdue_edit().map(|edit| edit.missed);
         let lately = Missed::until(self.due_at_current_times(), self.now, &self.every());
-        before_edit.into_iter().chain(lately).reduce(Missed::and)
+        Missed::join(before_edit, lately)
+    }
+
+    /// Returns whether any recorded due time from `first` to `last` is settled.
+    fn has_success_between(&self, first: StoreTime, last: StoreTime) -> bool {
+        self.records
+            .due_times()
+            .iter()
+            .filter(|record| record.is_settled())
+            .any(|record| (first..=last).contains(&record.stamp.at.taken_as_store_time()))
     }
 }
 
 impl ScheduledStart {
-    /// Returns whether this due time is close enough to replace `old`, a due time from before an
-    /// edit.
+    /// Returns whether this start's due time is close enough to replace `old`, a due time from before
+    /// an edit.
     fn replaces(&self, old: StoreTime) -> bool {
         self.due_at.taken_as_store_time() <= old + self.spacing() / 2
     }
@@ -217,7 +246,7 @@ impl Missed {
         }
     }
 
-    /// Returns the due times from `first` on that lie before `due`, if there are any.
+    /// Returns the due times from `first` on that lie before that of `start`, if there are any.
     pub(super) fn between(first: StoreTime, start: &ScheduledStart) -> Option<Self> {
         Self::until(first, start.earliest().taken_as_store_time(), &start.every)
     }
@@ -227,19 +256,21 @@ impl Missed {
         if first > end {
             return None;
         }
+
         let (count, last) = match every {
             Every::Interval(length) => {
-                let (span, length) = (to_millis(end.since(first)), to_millis(*length).max(1));
-                (
-                    span / length + 1,
-                    end - Duration::from_millis(span % length),
-                )
+                let span = to_millis(end.since(first));
+                let interval = to_millis(*length).max(1);
+                let last = end - Duration::from_millis(span % interval);
+                (span / interval + 1, last)
             }
             Every::Calendar(calendar) => {
-                let due_times = successors(Some(first), |at| Some(calendar.next(*at)));
-                let counted = due_times.take_while(|at| *at <= end).take(MISSED_MAX);
+                let count = successors(Some(first), |at| Some(calendar.next(*at)))
+                    .take_while(|at| *at <= end)
+                    .take(MISSED_MAX)
+                    .count();
                 // After an edit, `first` is a time of the old calendar.
-                (counted.count() as u64, calendar.last(end).max(first))
+                (count as u64, calendar.last(end).max(first))
             }
         };
         Some(Self {
@@ -261,12 +292,15 @@ impl Missed {
         })
     }
 
-    /// Joins a gap and a later one.
-    pub(super) fn and(self, later: Self) -> Self {
-        Self {
-            count: self.count.saturating_add(later.count),
-            last: later.last,
-            ..self
+    /// Joins a gap and a later one. If there is only one of them, returns that.
+    pub(super) fn join(earlier: Option<Self>, later: Option<Self>) -> Option<Self> {
+        match (earlier, later) {
+            (Some(earlier), Some(later)) => Some(Self {
+                count: earlier.count.saturating_add(later.count),
+                last: later.last,
+                ..earlier
+            }),
+            _ => earlier.or(later),
         }
     }
 }

@@ -38,6 +38,7 @@ impl ScheduleState {
         if records.last_success.is_none() || records.resolution.is_some() {
             return None;
         }
+
         let own_success = match records.last_scheduled_success() {
             Some(due) => Some(due + records.last_duration().unwrap_or_default()),
             None => records.last_run().map(|run| run.due.just_before()),

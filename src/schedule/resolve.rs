@@ -23,16 +23,19 @@ pub(crate) fn resolve(
     if let Some(run) = holders.iter().find(|row| may_have_job(row)) {
         return Err(Box::new(run.clone()));
     }
+
     let (Some(row), Some(state)) = (ScheduleRow::read(rows), ScheduleState::of(rows, now)) else {
         return Ok(());
     };
     if let Some(gap) = state.missed() {
         mark_gap_notified(rows, gap.last, now);
     }
+
     let job = ScheduledJob::read(&row, rows, now);
     if !job.has_troubled_due_time(&holders) {
         return Ok(());
     }
+
     let mut start = job.last_troubled_start(&holders);
     let resolved = Resolved {
         by,
@@ -42,6 +45,7 @@ pub(crate) fn resolve(
         since: job.end_of_a_success_for(&start),
         last_due: job.last_success_before(&start.following()),
     };
+
     start.trigger = Trigger::Forced;
     let mut records = job.records;
     records.record_or_add(&start).settle();
@@ -57,18 +61,21 @@ impl ScheduledJob {
             |row: &Holder| row.state == State::Expired && self.is_lease_of_job(row, None);
         let is_hindered =
             is_held_back(holders) || self.last_run_has_no_result() || holders.iter().any(has_died);
+
         self.is_overdue()
             || self.failed_at().is_some()
             || (is_hindered && self.due_at() <= self.now)
     }
 
-    /// Returns the latest due time, or the one before it if the latest may yet get its first run.
+    /// Returns a start for the latest due time, or for the one before it if the latest may yet get its
+    /// first run.
     fn last_troubled_start(&self, holders: &[Holder]) -> ScheduledStart {
         let at = match &self.calendar {
             Some(calendar) => calendar.last(self.now),
             None => self.latest_time_of_interval(),
         };
         let latest = ScheduledStart::starting_at(self.every(), at.taken_as_host_time());
+
         let has_died = |row: &Holder| {
             row.state == State::Expired && self.is_lease_for(&latest, row, self.now.since(at))
         };
@@ -95,23 +102,24 @@ impl ScheduledJob {
     /// Returns the latest due time of an interval job, counting whole intervals from the last known
     /// one.
     fn latest_time_of_interval(&self) -> StoreTime {
-        let failed = self
-            .records
-            .last_tried_due()
-            .filter(|_| self.failed_at().is_some());
-        let known = failed.map_or(self.due_at(), |it| it.stamp.at.taken_as_store_time());
+        let known = match self.records.last_tried_due() {
+            Some(tried) if self.failed_at().is_some() => tried.stamp.at.taken_as_store_time(),
+            _ => self.due_at(),
+        };
+
         let into_interval = to_millis(self.now.since(known)) % to_millis(self.interval()).max(1);
         self.now - Duration::from_millis(into_interval)
     }
 
-    /// Returns when a run for `due` would have ended, so that resolving does not shift the next due
-    /// time.
+    /// Returns when a run for the due time of `start` would have ended, so that resolving does not shift
+    /// the next due time.
     fn end_of_a_success_for(&self, start: &ScheduledStart) -> StoreTime {
-        let took = self
-            .records
-            .last_duration()
-            .filter(|took| *took < start.period());
-        (start.due_at.taken_as_store_time() + took.unwrap_or_default()).min(self.now)
+        let took = match self.records.last_duration() {
+            Some(took) if took < start.period() => took,
+            _ => Duration::ZERO,
+        };
+        let end = start.due_at.taken_as_store_time() + took;
+        end.min(self.now)
     }
 }
 

@@ -58,7 +58,10 @@ impl ScheduleState {
             while let Some((row, _)) = rows.next_if(|(row, _)| row.grant.key == key) {
                 rows_of_key.insert(row.grant.slot, row);
             }
-            states.extend(Self::of(&rows_of_key, now));
+
+            if let Some(state) = Self::of(&rows_of_key, now) {
+                states.push(state);
+            }
         }
         states
     }
@@ -93,17 +96,24 @@ impl ScheduleState {
     /// Chooses among the answers to one check-in. A server of a quorum may have missed the last runs.
     pub(crate) fn decisive(mut copies: Vec<Self>) -> Option<Self> {
         copies.sort_by_key(Self::staleness);
-        let skips = |copy: &Self| copy.answer.as_ref()?.skip_reason.clone();
+        let newest_allows_run = copies.first()?.skip_reason().is_none();
+
         // A server that has missed the beginning of a run, or a resolution, has just recorded this
         // start's run. Its copy therefore looks as recent as the others.
-        let forbids_run = |copy: &Self| {
-            skips(copy).is_some_and(|reason| {
-                reason.is_out_of_tries() || matches!(reason, SkipReason::Resolved { .. })
-            })
-        };
-        let veto = copies.iter().position(forbids_run);
-        let chosen = veto.filter(|_| skips(&copies[0]).is_none()).unwrap_or(0);
-        copies.into_iter().nth(chosen)
+        if newest_allows_run && let Some(veto) = copies.iter().position(Self::forbids_run) {
+            return copies.into_iter().nth(veto);
+        }
+        copies.into_iter().next()
+    }
+
+    fn skip_reason(&self) -> Option<&SkipReason> {
+        self.answer.as_ref()?.skip_reason.as_ref()
+    }
+
+    fn forbids_run(&self) -> bool {
+        self.skip_reason().is_some_and(|reason| {
+            reason.is_out_of_tries() || matches!(reason, SkipReason::Resolved { .. })
+        })
     }
 
     /// Orders copies of one schedule state, the most recent first.

@@ -34,6 +34,7 @@ impl TwoCommands {
         if own.command == earlier.command || !are_together(earlier.at, start.started) {
             return None;
         }
+
         Some(Self {
             digests: [earlier.command, own.command],
             may_differ_in_time: own.timeless == earlier.timeless
@@ -45,10 +46,8 @@ impl TwoCommands {
     /// Returns whether the two commands may be one job, started twice, with the time of day in its
     /// command. Such commands have the same id, and never recur.
     fn may_be_one_job(&self, ran: &JobIdentity, last: &DoubleStart) -> bool {
-        let comes_again = |digest| last.commands.contains(digest);
-        self.other_job.id == ran.id
-            && self.may_differ_in_time
-            && !self.digests.iter().any(comes_again)
+        let comes_again = self.digests.iter().any(|it| last.commands.contains(it));
+        self.other_job.id == ran.id && self.may_differ_in_time && !comes_again
     }
 }
 
@@ -57,30 +56,37 @@ impl Observer<'_> {
     /// run.
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
         let Pair { start, run, .. } = pair;
-        let two = match pair.runner {
+        let commands = match pair.runner {
             Some(runner) if pair.has_one_host() => {
                 let start_of_run = Start::of(runner, run.started);
-                let two = TwoCommands::of(start, start_of_run, &start.identity.job)?;
+                let commands = TwoCommands::of(start, start_of_run, &start.identity.job)?;
                 // Another machine may run the job next time.
                 self.watch(pair, true);
-                two
+                commands
             }
             _ => self.watch_machine(pair)?,
         };
+
         let double_start = match self.evidence.origins.double_start() {
             Some(last) if last.due == run.due => last,
-            last => DoubleStart {
-                due: run.due,
-                commands: two.digests,
-                repeated: last.is_some_and(|last| {
+            last => {
+                let repeated = last.is_some_and(|last| {
                     self.job.records.precedes(last.due, start)
-                        && !two.may_be_one_job(&run.job, &last)
-                }),
-            },
+                        && !commands.may_be_one_job(&run.job, &last)
+                });
+                DoubleStart {
+                    due: run.due,
+                    commands: commands.digests,
+                    repeated,
+                }
+            }
         };
         self.evidence.origins.set_double_start(double_start);
-        let cannot_wait = start.is_rare() && !two.may_be_one_job(&run.job, &DoubleStart::default());
-        (double_start.repeated || cannot_wait).then_some(two.other_job)
+
+        let cannot_wait =
+            start.is_rare() && !commands.may_be_one_job(&run.job, &DoubleStart::default());
+        let is_proven = double_start.repeated || cannot_wait;
+        is_proven.then_some(commands.other_job)
     }
 
     /// Compares a start with the first start on its machine. Used when the run is on another
@@ -91,13 +97,16 @@ impl Observer<'_> {
         let may_differ = pair.runner.is_none() && start.identity.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
         let first_start = self.watch(pair, differs)?;
+
         let origins = &mut self.evidence.origins;
         // A job with another id is the clearer example.
-        let is_clearer =
-            |known: &JobIdentity| known.id == run.job.id && start.identity.job.id != run.job.id;
-        if differs && origins.skipped_job().is_none_or(is_clearer) {
+        let is_clearer = origins
+            .skipped_job()
+            .is_none_or(|known| known.id == run.job.id && start.identity.job.id != run.job.id);
+        if differs && is_clearer {
             origins.set_skipped_job(start.identity.job.clone());
         }
+
         let other_job = match origins.skipped_job() {
             Some(known) if !differs || known.host == start.host() => known,
             _ => &start.identity.job,

@@ -33,6 +33,7 @@ impl Observer<'_> {
         if start.is_on_time() || has_other_zone || follows_person {
             return None;
         }
+
         let delay = self.time_since_serving_start(start, holders);
         // Record a start within the grace too, so that the host's next start is recognized as its second.
         let is_only_start_of_host =
@@ -46,6 +47,7 @@ impl Observer<'_> {
             // This start is better evidence than an early run.
             record.remove_dropped(record.started());
         }
+
         let last = record.dropped().last().copied();
         // A repeated call finds its own start recorded, and gets the same answer again.
         if last != Some(start.started) {
@@ -69,11 +71,13 @@ impl Observer<'_> {
     fn is_only_start_of_host(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair(start) else {
             let running = renewing_run(holders);
-            let host = running
-                .map(|run| &*run.claimant.host)
-                .or(self.job.last_host());
+            let host = match running {
+                Some(run) => Some(run.claimant.host.as_str()),
+                None => self.job.last_host(),
+            };
             return host.is_some_and(|host| short_host(host) != start.host());
         };
+
         if pair.has_one_host() || self.runs_too_often(start) {
             return false;
         }
@@ -85,16 +89,16 @@ impl Observer<'_> {
     /// start once, less than half an interval apart, cannot cause that. Pods with a new name for each
     /// start can.
     fn runs_too_often(&self, start: &ScheduledStart) -> bool {
-        let by_scheduler = self
-            .job
-            .records
-            .due_times()
+        let records = self.job.records.due_times();
+        let mut newest_first = records
             .iter()
-            .filter(|record| !record.is_intended());
-        let mut newest_first = by_scheduler.rev().map(|record| record.stamp.at);
+            .rev()
+            .filter(|record| !record.is_intended())
+            .map(|record| record.stamp.at);
         let Some(last) = newest_first.next() else {
             return false;
         };
+
         let interval = start.period();
         (1..)
             .zip(newest_first)
@@ -108,11 +112,15 @@ impl Observer<'_> {
         {
             return start.started.since(run.started);
         }
+
         // Intervals count by the store's clock, and earlier versions record no starts.
-        let since_last_success_began =
-            self.job.age() + self.job.records.last_duration().unwrap_or_default();
-        let running = renewing_run(holders);
-        running.map_or(since_last_success_began, |run| run.held)
+        match renewing_run(holders) {
+            Some(run) => run.held,
+            None => {
+                let last_duration = self.job.records.last_duration().unwrap_or_default();
+                self.job.age() + last_duration
+            }
+        }
     }
 }
 

@@ -19,6 +19,7 @@ impl Observer<'_> {
         if !start.is_interval() || start.trigger == Trigger::Reboot {
             return;
         }
+
         let Some(last) = self.job.records.position(start) else {
             return;
         };
@@ -26,26 +27,37 @@ impl Observer<'_> {
             return;
         };
         let records = &mut self.job.records.due_times_mut()[first..=last];
-        let soonest = start
-            .period()
-            .saturating_sub(start.grace().max(start.period() / 4));
-        let is_early = |pair: &[DueRecord]| {
-            let is_by_scheduler = pair.iter().all(|it| !it.is_intended() && it.skew == 0);
-            let apart = pair[1].stamp.at.since(pair[0].stamp.at);
-            is_by_scheduler
-                && pair[0].is_settled()
-                && pair[0].has_interval(start.period())
-                && apart < soonest
-        };
+
         // Starts that really were dropped already say that the job is started too often.
-        let has_dropped_starts = records.iter().any(DueRecord::has_skipped_starts);
-        if has_dropped_starts || !records.windows(2).all(is_early) {
+        if records.iter().any(DueRecord::has_skipped_starts) {
             return;
         }
-        for record in &mut records[IN_A_ROW - 1..] {
-            record.mark_as_early_run();
+
+        let are_all_early = records
+            .windows(2)
+            .all(|pair| is_early(&pair[0], &pair[1], start));
+        if are_all_early {
+            for record in &mut records[IN_A_ROW - 1..] {
+                record.mark_as_early_run();
+            }
         }
     }
+}
+
+/// Returns whether the scheduler started the job again too soon after a run that succeeded. If `start`
+/// has `--every 1h` and no `--grace`, that means two starts less than 45 minutes apart.
+fn is_early(earlier: &DueRecord, later: &DueRecord, start: &ScheduledStart) -> bool {
+    let interval = start.period();
+    let tolerance = start.grace().max(interval / 4);
+    let apart = later.stamp.at.since(earlier.stamp.at);
+    let are_by_scheduler = [earlier, later]
+        .iter()
+        .all(|record| !record.is_intended() && record.skew == 0);
+
+    are_by_scheduler
+        && earlier.is_settled()
+        && earlier.has_interval(interval)
+        && apart < interval.saturating_sub(tolerance)
 }
 
 impl Advice<'_> {
@@ -56,6 +68,7 @@ impl Advice<'_> {
         if self.job.calendar.is_some() || !last_two.any(DueRecord::is_early_run) {
             return None;
         }
+
         let recent = &records[records.len().saturating_sub(IN_A_ROW)..];
         Some(Mismatch::TooOften {
             interval: self.job.interval(),

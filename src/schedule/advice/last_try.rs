@@ -2,6 +2,7 @@
 
 use super::evidence::Observer;
 use super::recent::are_together;
+use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
 impl Observer<'_> {
@@ -15,29 +16,36 @@ impl Observer<'_> {
         let Some(record) = self.job.records.record(start) else {
             return false;
         };
+
         let last_run = self.job.records.run_for(start).map(|run| run.started);
         if are_together(last_run.unwrap_or(record.started()), start.started) {
             return false;
         }
-        let due_time = record.stamp.at;
-        let is_late = |started| self.job.is_past_grace(due_time, started);
-        // A repeated call finds its own start recorded, and gets the same answer again.
-        let is_reported = self
-            .evidence
-            .origins
-            .last_try_reported()
-            .is_some_and(|earlier| {
-                let is_enough = if is_late(start.started) {
-                    is_late(earlier) && start.started.since(earlier) < HOUR / 2
-                } else {
-                    earlier >= record.started()
-                };
-                earlier != start.started && is_enough
-            });
-        if !is_reported {
-            self.evidence.origins.report_last_try(start.started);
+
+        if self.is_last_try_reported(start, record) {
+            return false;
         }
-        !is_reported
+        self.evidence.origins.report_last_try(start.started);
+        true
+    }
+
+    /// Returns whether another start's report is recent enough for this start to stay silent.
+    fn is_last_try_reported(&self, start: &ScheduledStart, record: &DueRecord) -> bool {
+        let Some(reported_at) = self.evidence.origins.last_try_reported() else {
+            return false;
+        };
+        // A repeated call finds its own start recorded, and gets the same answer again.
+        if reported_at == start.started {
+            return false;
+        }
+
+        let due_time = record.stamp.at;
+        if self.job.is_past_grace(due_time, start.started) {
+            self.job.is_past_grace(due_time, reported_at)
+                && start.started.since(reported_at) < HOUR / 2
+        } else {
+            reported_at >= record.started()
+        }
     }
 }
 

@@ -23,6 +23,7 @@ impl Observer<'_> {
             warning: clock_mismatch(decision).map(Warning::Mismatch),
             ..Remarks::default()
         };
+
         // A person may start any command at any time.
         if !start.trigger.is_manual() {
             if stage == Stage::Arriving {
@@ -31,13 +32,17 @@ impl Observer<'_> {
                 let is_out_of_tries = skip_reason.is_some_and(SkipReason::is_out_of_tries);
                 remarks.reports_last_try = is_out_of_tries && self.reports_last_try(start);
             }
-            if let Some(skip_reason) = decision.skip_reason.as_ref().filter(|it| it.is_served()) {
+
+            if let Some(skip_reason) = &decision.skip_reason
+                && skip_reason.is_served()
+            {
                 // A start that stands by may still take over the job, and then prints no warning.
                 let ends_here = skip_reason.is_final() || stage == Stage::Refused;
                 let warning = self.observe_served(stage, decision, holders, ends_here);
                 remarks.warning = warning.or(remarks.warning);
             }
         }
+
         if let Some(token) = decision.begins_run(stage) {
             self.observe_run(start, token);
         }
@@ -64,11 +69,15 @@ impl Observer<'_> {
         };
         let two_jobs = self.check_for_two_jobs(start);
         let suspicion = self.check_for_variants(start, ends_here);
+
         // Only one warning is reported, the most serious first.
-        two_jobs
-            .map(Warning::Mismatch)
-            .or(suspicion.map(|suspicion| Warning::Suspicion(Box::new(suspicion))))
-            .or(wrong_time.map(Warning::Mismatch))
+        if let Some(mismatch) = two_jobs {
+            Some(Warning::Mismatch(mismatch))
+        } else if let Some(suspicion) = suspicion {
+            Some(Warning::Suspicion(Box::new(suspicion)))
+        } else {
+            wrong_time.map(Warning::Mismatch)
+        }
     }
 
     fn observe_run(&mut self, start: &ScheduledStart, token: Token) {
@@ -78,13 +87,16 @@ impl Observer<'_> {
             self.check_for_two_jobs_at_takeover(start);
             self.note_preference(start);
         }
+
         // This start may have been recorded as dropped before it took over. Remove that record.
         if !self.job.records.has_begun(start, token)
             && let Some(index) = self.job.records.position(start)
         {
             self.job.records.due_times_mut()[index].remove_dropped(start.started);
         }
-        let (identity, line) = (&start.identity, start.stamp().line);
+
+        let identity = &start.identity;
+        let line = start.stamp().line;
         self.evidence
             .origins
             .begin_run(identity.origin, &identity.job, line);

@@ -23,26 +23,28 @@ impl Pair<'_> {
 
     /// Returns whether the commands are equal, or differ only in the names of their hosts.
     pub(super) fn has_one_command(&self) -> bool {
-        let (start, run) = (&self.start.identity.job, &self.run.job);
-        match self.origins() {
-            Some((start, run)) => start.command == run.command || start.anonymous == run.anonymous,
-            None => {
-                start.id == run.id || (start.command == run.command && start.schema == run.schema)
-            }
+        if let Some((own, runner)) = self.origins() {
+            return own.command == runner.command || own.anonymous == runner.anonymous;
         }
+
+        let own = &self.start.identity.job;
+        let ran = &self.run.job;
+        own.id == ran.id || (own.command == ran.command && own.schema == ran.schema)
     }
 
     pub(super) fn has_one_program(&self) -> bool {
-        let (start, run) = (&self.start.identity.job, &self.run.job);
-        match self.origins() {
-            Some((start, run)) => start.program == run.program,
-            None => start.program() == run.program() && start.schema == run.schema,
+        if let Some((own, runner)) = self.origins() {
+            return own.program == runner.program;
         }
+
+        let own = &self.start.identity.job;
+        let ran = &self.run.job;
+        own.program() == ran.program() && own.schema == ran.schema
     }
 
     pub(super) fn has_one_host(&self) -> bool {
         match self.origins() {
-            Some((start, run)) => start.machine == run.machine,
+            Some((own, runner)) => own.machine == runner.machine,
             None => self.start.host() == self.run.job.host,
         }
     }
@@ -71,11 +73,14 @@ impl Observer<'_> {
     /// time.
     pub(super) fn watch(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
         let Pair { start, run, .. } = pair;
-        let difference = match differs {
-            false => Difference::None,
-            true if start.identity.job.id == run.job.id => Difference::Slight,
-            true => Difference::OtherId,
+        let difference = if !differs {
+            Difference::None
+        } else if start.identity.job.id == run.job.id {
+            Difference::Slight
+        } else {
+            Difference::OtherId
         };
+
         let origins = &mut self.evidence.origins;
         origins.watch(run.due, start.identity.origin?, start.started, difference)
     }
@@ -83,11 +88,13 @@ impl Observer<'_> {
     /// Marks a start as intended if its host has just run the job from another crontab line. The
     /// user wants both runs, so the second does not mean that hosts disagree about the time.
     pub(super) fn note_second_line(&mut self, start: &ScheduledStart) {
-        let (Some(origin), Some(earlier)) =
-            (start.identity.origin, self.job.records.record_before(start))
-        else {
+        let Some(origin) = start.identity.origin else {
             return;
         };
+        let Some(earlier) = self.job.records.record_before(start) else {
+            return;
+        };
+
         let line = earlier.stamp.line;
         let is_soon_after =
             line != start.stamp().line && start.due_at.since(earlier.stamp.at) <= HOUR;

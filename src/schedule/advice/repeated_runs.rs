@@ -12,12 +12,13 @@ impl Advice<'_> {
     pub(super) fn repeated_runs(&self) -> Option<Mismatch> {
         // An interval has no due times to disagree about.
         self.job.calendar.as_ref()?;
+
         let successes = self.scheduled_successes();
         let pairs = successes.windows(2);
-        let is_repeat = |pair: &[&DueRecord]| comes_too_soon(pair[0].stamp, pair[1].stamp);
         if pairs.clone().filter(|pair| is_repeat(pair)).count() < 2 {
             return None;
         }
+
         let latest = pairs.rev().take(2).find(|pair| is_repeat(pair))?;
         let runs = latest.iter().map(|run| (run.host.clone(), run.stamp.at));
         Some(Mismatch::Hosts {
@@ -30,12 +31,19 @@ impl Advice<'_> {
     /// or by a host with a wrong clock.
     fn scheduled_successes(&self) -> Vec<&DueRecord> {
         let store_is_right = self.is_store_clock_confirmed();
-        let counts = |record: &&DueRecord| {
-            let has_wrong_clock = store_is_right && record.skew != 0;
-            record.is_settled() && !record.is_intended() && !has_wrong_clock
-        };
-        self.job.records.due_times().iter().filter(counts).collect()
+        let records = self.job.records.due_times();
+        records
+            .iter()
+            .filter(|record| {
+                let has_wrong_clock = store_is_right && record.skew != 0;
+                record.is_settled() && !record.is_intended() && !has_wrong_clock
+            })
+            .collect()
     }
+}
+
+fn is_repeat(pair: &[&DueRecord]) -> bool {
+    comes_too_soon(pair[0].stamp, pair[1].stamp)
 }
 
 /// Returns whether the due time `second` follows `first` sooner than the line of `first` allows.

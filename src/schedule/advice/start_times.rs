@@ -45,6 +45,7 @@ impl<'a> Advice<'a> {
         if !self.job.is_overdue() {
             return are_dropped;
         }
+
         let [previous, last] = last_two[..] else {
             return false;
         };
@@ -60,6 +61,7 @@ impl<'a> Advice<'a> {
         let Some(last) = self.job.records.due_times().last() else {
             return Vec::new();
         };
+
         let mut records = Vec::from_iter(self.job.records.due_times());
         records.retain(|record| record.stamp.line == last.stamp.line);
         keep_last(&mut records, count);
@@ -73,11 +75,13 @@ impl<'a> Advice<'a> {
 
     /// Returns the host and the time of the last recorded start that no success has followed.
     pub(crate) fn last_start(&self) -> Option<(&'a str, StoreTime)> {
-        let records = self.job.records.due_times().iter();
-        let unserved =
-            records.filter(|record| !record.is_settled() || !record.dropped().is_empty());
-        let starts = unserved.map(|record| (&*record.host, record.last_start()));
-        starts.max_by_key(|(_, at)| *at)
+        self.job
+            .records
+            .due_times()
+            .iter()
+            .filter(|record| !record.is_settled() || !record.dropped().is_empty())
+            .map(|record| (&*record.host, record.last_start()))
+            .max_by_key(|(_, at)| *at)
     }
 
     /// Returns whether the last start was late, which may explain why the next has not come yet.
@@ -91,20 +95,24 @@ impl<'a> Advice<'a> {
         let [first, second, third] = self.latest_records(3)[..] else {
             return false;
         };
-        let skips_a_due_time = |earlier: &DueRecord, later: &DueRecord| {
-            self.job
-                .is_past_grace(self.job.next_due(earlier.stamp.at), later.stamp.at)
-        };
+
         // After a change of time zone, recorded due times may not match the stored calendar. That
         // is not a skipped due time.
-        let has_stored_time =
-            |it: &DueRecord| self.job.every().due_time_of(it.stamp.at) == it.stamp.at;
+        let fit_calendar = [first, second, third]
+            .iter()
+            .all(|record| self.job.every().due_time_of(record.stamp.at) == record.stamp.at);
         // Manual runs and resolutions say nothing about the scheduler.
         let are_by_people = second.is_intended() && third.is_intended();
-        [first, second, third].into_iter().all(has_stored_time)
+
+        fit_calendar
             && !are_by_people
-            && skips_a_due_time(first, second)
-            && skips_a_due_time(second, third)
+            && self.skips_a_due_time(first, second)
+            && self.skips_a_due_time(second, third)
+    }
+
+    fn skips_a_due_time(&self, earlier: &DueRecord, later: &DueRecord) -> bool {
+        let expected = self.job.next_due(earlier.stamp.at);
+        self.job.is_past_grace(expected, later.stamp.at)
     }
 
     /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains
@@ -120,11 +128,13 @@ impl<'a> Advice<'a> {
             }
         }
         starts.dedup();
+
         let offset = match calendar {
             Some(calendar) if longest_delay > MINUTE => offset_that_explains(&starts, calendar),
             _ => None,
         };
         let last_is_late = records.last().is_some_and(|record| self.is_late(record));
+
         keep_last(&mut starts, EXAMPLES);
         Mismatch::Starts {
             starts,
@@ -139,8 +149,10 @@ impl DueRecord {
     /// Returns the time of the last recorded start, by the store's clock. A slightly early start
     /// counts as being at its due time.
     fn last_start(&self) -> StoreTime {
-        let first = self.started().max(self.stamp.at);
-        let last = self.dropped().last().map_or(first, |at| first.max(*at));
+        let mut last = self.started().max(self.stamp.at);
+        if let Some(dropped) = self.dropped().last() {
+            last = last.max(*dropped);
+        }
         last.corrected_for(self.skew)
     }
 
@@ -159,6 +171,7 @@ fn count_dropped(records: &[&DueRecord]) -> usize {
 /// hours come before half hours.
 fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32> {
     let own = calendar.offset(*starts.last()?);
+
     // The zones of the world lie between -12:00 and +14:00.
     let mut offsets = Vec::from_iter((-24..=28).map(|half_hours| half_hours * 1800));
     offsets.retain(|offset| *offset != own);
@@ -166,6 +179,7 @@ fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32>
         let is_half_hour = offset % 3600 != 0;
         (is_half_hour, (offset - own).abs())
     });
+
     offsets.into_iter().find(|&seconds| {
         let Ok(offset) = Offset::from_seconds(seconds) else {
             return false;

@@ -49,8 +49,10 @@ impl<'a> Advice<'a> {
     /// Returns the suspicion while both commands are being started, unless two jobs are proven.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
         let suspicion = self.evidence.variants.suspicion()?;
-        let is_current = self.job.records.is_recent(suspicion.last);
-        (is_current && self.two_jobs().is_none()).then_some(suspicion)
+        if !self.job.records.is_recent(suspicion.last) || self.two_jobs().is_some() {
+            return None;
+        }
+        Some(suspicion)
     }
 }
 
@@ -66,33 +68,27 @@ impl Observer<'_> {
         jobs: [JobIdentity; 2],
         texts: Option<[u32; 2]>,
     ) {
-        let variants = &mut self.evidence.variants;
-        let records = &self.job.records;
-        let is_brief_absence = |last| due_time.since(last) < ABSENCE;
-        let goes_on = variants.last_seen().is_some_and(|it| records.is_recent(it));
-        let is_current = |last| records.is_recent(last) || (goes_on && is_brief_absence(last));
-        let have_just_differed = variants.last_seen_by_id().is_some_and(is_brief_absence);
-        let have_agreed = !variants.keep_commands(is_current) && !have_just_differed;
-        // If the hosts have agreed for longer than `PAUSE`, new commands start a new suspicion.
-        if have_agreed {
-            variants.drop_suspicion_if(|known| {
-                due_time.since(known.last) > PAUSE && !known.is_about(&jobs)
-            });
-        }
+        self.forget_old_variants(due_time, &jobs);
 
-        let commands = match texts {
-            _ if !have_one_id(&jobs) => Commands::Ids(jobs.each_ref().map(|job| job.id)),
-            Some(texts) => Commands::Texts(texts),
-            None => return,
+        let commands = if have_one_id(&jobs) {
+            let Some(texts) = texts else { return };
+            Commands::Texts(texts)
+        } else {
+            Commands::Ids(jobs.each_ref().map(|job| job.id))
         };
-        let harmless = match commands {
+        let harmless_for = match commands {
             Commands::Ids(_) => LONGEST_DEPLOYMENT,
             // A date stays the same for a whole day, also on a host whose clock is days off.
             Commands::Texts(_) => DAY,
         };
-        let first_seen = variants.add(commands, due_time).into_iter();
-        let lasting = first_seen.filter(|first| due_time.since(*first) >= harmless);
-        let count = lasting.count();
+
+        let variants = &mut self.evidence.variants;
+        let count = variants
+            .add(commands, due_time)
+            .into_iter()
+            .filter(|first_seen| due_time.since(*first_seen) >= harmless_for)
+            .count();
+
         // Prefer a suspicion about different ids while those still occur: they are clearer
         // evidence.
         let has_clearer = variants.has_different_ids()
@@ -102,6 +98,28 @@ impl Observer<'_> {
         if count >= 2 && !(have_one_id(&jobs) && has_clearer) {
             variants.drop_suspicion_if(|known| known.is_outgrown_by(&jobs, count, due_time));
             variants.suspect(jobs, count, due_time);
+        }
+    }
+
+    /// Forgets the commands that hosts no longer start.
+    fn forget_old_variants(&mut self, due_time: HostTime, jobs: &[JobIdentity; 2]) {
+        let variants = &mut self.evidence.variants;
+        let records = &self.job.records;
+
+        let still_differ = variants.last_seen().is_some_and(|it| records.is_recent(it));
+        let have_just_differed = variants
+            .last_seen_by_id()
+            .is_some_and(|last| due_time.since(last) < ABSENCE);
+        let has_kept_any = variants.keep_commands(|last| {
+            records.is_recent(last) || (still_differ && due_time.since(last) < ABSENCE)
+        });
+
+        // If the hosts have agreed for longer than `PAUSE`, new commands start a new suspicion.
+        let have_agreed = !has_kept_any && !have_just_differed;
+        if have_agreed {
+            variants.drop_suspicion_if(|known| {
+                due_time.since(known.last) > PAUSE && !known.is_about(jobs)
+            });
         }
     }
 

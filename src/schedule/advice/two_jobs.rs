@@ -33,14 +33,17 @@ impl Observer<'_> {
         if pair.run.is_manual {
             return None;
         }
+
         if let Some(other_job) = self.prove_two_jobs(&pair) {
             return self.record_difference(&pair, other_job, true);
         }
+
         // The ids ignore dates.
-        if pair.has_one_command() || pair.are_variants() || pair.run.job.id == start.identity.job.id
-        {
+        let has_one_id = pair.run.job.id == start.identity.job.id;
+        if pair.has_one_command() || pair.are_variants() || has_one_id {
             return None;
         }
+
         let cannot_wait = start.is_rare() && self.is_next_in_a_loop(&pair);
         self.record_difference(&pair, start.identity.job.clone(), cannot_wait)
     }
@@ -66,10 +69,12 @@ impl Observer<'_> {
         if pair.run.is_manual || !pair.are_variants() {
             return None;
         }
+
         let texts = pair
             .origins()
-            .map(|(start, run)| [run.anonymous, start.anonymous]);
+            .map(|(own, runner)| [runner.anonymous, own.anonymous]);
         self.follow_variants(pair.run.due, pair.jobs(), texts);
+
         if may_print {
             self.print_suspicion(start)
         } else {
@@ -101,6 +106,7 @@ impl Observer<'_> {
                 ..CommandDifference::default()
             },
         };
+
         // A difference names its two jobs only once it is certain.
         let was_certain = difference.jobs.is_some();
         let is_certain = is_proven || was_certain || are_two_jobs(pair, &difference);
@@ -114,6 +120,7 @@ impl Observer<'_> {
         difference.add(&run.job);
         difference.add(&other_job);
         difference.last = run.due;
+
         let mut mismatch = None;
         if is_certain && !is_reported_for_due_time {
             let jobs = [run.job.clone(), other_job];
@@ -126,8 +133,10 @@ impl Observer<'_> {
 
     /// Returns the recorded difference, if this pair's two commands continue it.
     fn continued_difference(&self, pair: &Pair<'_>) -> Option<&CommandDifference> {
-        let (skipped, run) = (&pair.start.identity.job, &pair.run);
+        let skipped = &pair.start.identity.job;
+        let run = &pair.run;
         let difference = self.job.records.command_difference()?;
+
         let same_due_time = difference.last == run.due;
         let same_commands = difference.includes(skipped) && difference.includes(&run.job);
         // If hosts differ again after a pause, assume a new deployment.

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::iter::successors;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -126,27 +125,39 @@ impl Calendar {
     /// Returns whether each due time of `self` is at most `delay` after one of `other`, ignoring
     /// zones.
     pub(crate) fn is_never_later_than(&self, other: &Self, delay: Duration) -> bool {
-        let [own, other] = [self, other].map(|calendar| calendar.in_zone(TimeZone::UTC));
+        let own = self.in_zone(TimeZone::UTC);
+        let other = other.in_zone(TimeZone::UTC);
+
         // A line has the same times on each of its days, and four years include every kind of day.
         let days = (0..1461).map(|day| own.next(SAMPLE_START + Duration::from_secs(day * 86_400)));
-        let mut times = own.sample().into_iter().chain(days);
-        times.all(|time| other.next((time - delay).just_before()) <= time)
+        own.sample()
+            .into_iter()
+            .chain(days)
+            .all(|time| other.next((time - delay).just_before()) <= time)
     }
 
     /// Returns whether the times come in series that last at most `length`, with more than `pause` between them.
     pub(crate) fn comes_in_bursts(&self, length: Duration, pause: Duration) -> bool {
         let times = self.in_zone(TimeZone::UTC).sample();
-        let mut bursts = times.chunk_by(|one, next| next.since(*one) <= pause);
-        bursts.all(|burst| burst[burst.len() - 1].since(burst[0]) <= length)
+        times
+            .chunk_by(|one, next| next.since(*one) <= pause)
+            .all(|burst| burst[burst.len() - 1].since(burst[0]) <= length)
     }
 
     /// Returns 25 due times in a row, or more if they lie within eight days.
     fn sample(&self) -> Vec<HostTime> {
         let end = SAMPLE_START + Duration::from_secs(8 * 86_400);
-        let times = successors(Some(SAMPLE_START), |time| Some(self.next(*time)));
-        let times = times.skip(1).take(1500).enumerate();
-        let times = times.take_while(|(count, time)| *count < 25 || *time < end);
-        times.map(|(_, time)| time).collect()
+
+        let mut times = Vec::new();
+        let mut time = SAMPLE_START;
+        while times.len() < 1500 {
+            time = self.next(time);
+            if times.len() >= 25 && time >= end {
+                break;
+            }
+            times.push(time);
+        }
+        times
     }
 
     /// Returns the due time that `find` finds from `moment` in each line.
@@ -155,13 +166,14 @@ impl Calendar {
         moment: Moment<C>,
         find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
     ) -> impl Iterator<Item = Moment<C>> {
-        let from = Timestamp::from_second(moment.unix_millis().div_euclid(1000)).ok();
-        let from = from.map(|from| from.to_zoned_datetime(self.zone()));
-        let due_times = self
-            .lines
+        let from = Timestamp::from_second(moment.unix_millis().div_euclid(1000))
+            .ok()
+            .map(|second| second.to_zoned_datetime(self.zone()));
+
+        self.lines
             .iter()
-            .filter_map(move |line| find(line, from.as_ref()?));
-        due_times.map(|due| Moment::from_unix_millis(due.timestamp().as_millisecond()))
+            .filter_map(move |line| find(line, from.as_ref()?))
+            .map(|due| Moment::from_unix_millis(due.timestamp().as_millisecond()))
     }
 }
 
@@ -179,16 +191,21 @@ impl FromStr for Calendar {
             }
             None => (None, text),
         };
-        let lines: Vec<Vec<&str>> = text
+
+        let split_lines: Vec<Vec<&str>> = text
             .split(';')
             .map(|line| line.split_whitespace().collect())
             .collect();
-        let fields: Vec<String> = lines.iter().map(|line| line.join(" ")).collect();
-        let fields = fields.join("; ");
+        let fields = split_lines
+            .iter()
+            .map(|line| line.join(" "))
+            .collect::<Vec<_>>()
+            .join("; ");
         if fields.len() > TEXT_MAX {
             return Err(format!("longer than {TEXT_MAX} characters"));
         }
-        let lines = lines
+
+        let lines = split_lines
             .iter()
             .map(|line| parse_line(line))
             .collect::<Result<_, _>>()?;
@@ -202,8 +219,9 @@ impl FromStr for Calendar {
 
 /// Finds a zone in the host's files, or else among those that are built in.
 pub(crate) fn named_zone(name: &str) -> Option<TimeZone> {
-    let built_in = |_| TimeZoneDatabase::bundled().get(name);
-    TimeZone::get(name).or_else(built_in).ok()
+    TimeZone::get(name)
+        .or_else(|_| TimeZoneDatabase::bundled().get(name))
+        .ok()
 }
 
 fn parse_line(fields: &[&str]) -> Result<Cron, String> {
@@ -213,6 +231,7 @@ fn parse_line(fields: &[&str]) -> Result<Cron, String> {
         [_, _, day, _, weekday] => day.starts_with('*') || weekday.starts_with('*'),
         _ => return Err("a crontab line has five time fields, such as '0 2 * * 1-5'".to_owned()),
     };
+
     let parser = CronParser::builder()
         .seconds(Seconds::Disallowed)
         .year(Year::Disallowed)
@@ -224,6 +243,7 @@ fn parse_line(fields: &[&str]) -> Result<Cron, String> {
         "expected minute (0-59), hour (0-23), day (1-31), month (1-12) and weekday (0-7), or a \
          name such as @daily"
     })?;
+
     let start = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
     line.find_next_occurrence(&start, true)
         .map_err(|_| Calendar::NEVER)?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::due::{DAY, ScheduledStart, default_grace};
 use super::job::ScheduledJob;
 use crate::lock::millis;
-use crate::records::journal::{DueRecord, WrongClock};
+use crate::records::journal::WrongClock;
 
 /// The verdict on a host's clock. `skew` is its lead over the store's clock, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,8 +54,9 @@ impl ScheduledJob {
     /// Returns the last start whose clock disagreed with the store's, unless that was long ago.
     pub(in crate::schedule) fn wrong_clock(&self) -> Option<&WrongClock> {
         let remembered_for = (self.interval() * 2).max(DAY);
-        let clock = self.records.wrong_clock();
-        clock.filter(|clock| self.now <= clock.at + remembered_for)
+        self.records
+            .wrong_clock()
+            .filter(|clock| self.now <= clock.at + remembered_for)
     }
 
     /// Judges the clock of a host that started `waited` ago. Also returns the updated record of wrong
@@ -68,10 +69,9 @@ impl ScheduledJob {
         let store_time = self.now;
         let skew = (start.started + waited).ahead_of(store_time);
         let tolerance = default_grace(start.spacing());
-        let is_tolerable = |difference: i64| millis(difference.saturating_abs()) <= tolerance;
 
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
-        if start.is_interval() || is_tolerable(skew) {
+        if start.is_interval() || is_within(skew, tolerance) {
             // This start confirms the store's clock, so any host that disagreed with the store is
             // wrong.
             let mut refuted = self.records.wrong_clock().cloned();
@@ -83,19 +83,11 @@ impl ScheduledJob {
 
         // Without an earlier disagreement, the empty entry dates from 1970, so this start is the first.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
-        let has_just_agreed_with_store = |record: &DueRecord| {
-            let is_other_host = record.host != start.host();
-            let is_recent = is_tolerable(record.started().ahead_of(store_time));
-            is_other_host && record.skew == 0 && is_recent
-        };
-        let is_proven_wrong = wrong_clock.refuted
-            || self
-                .records
-                .due_times()
-                .iter()
-                .any(has_just_agreed_with_store);
+        let is_proven_wrong =
+            wrong_clock.refuted || self.has_other_host_just_agreed(start, tolerance);
+
         // Hosts that start together share the entry of the first.
-        let is_first = !is_tolerable(wrong_clock.at.millis_after(store_time));
+        let is_first = !is_within(wrong_clock.at.millis_after(store_time), tolerance);
         if is_first {
             wrong_clock.host.clone_from(&start.identity.job.host);
             wrong_clock.skew = skew;
@@ -110,6 +102,19 @@ impl ScheduledJob {
         };
         (verdict, Some(wrong_clock))
     }
+
+    /// Returns whether another host has just started the job, by a clock that agrees with the store's.
+    fn has_other_host_just_agreed(&self, start: &ScheduledStart, tolerance: Duration) -> bool {
+        self.records.due_times().iter().any(|record| {
+            let is_other_host = record.host != start.host();
+            let is_recent = is_within(record.started().ahead_of(self.now), tolerance);
+            is_other_host && record.skew == 0 && is_recent
+        })
+    }
+}
+
+fn is_within(difference_millis: i64, tolerance: Duration) -> bool {
+    millis(difference_millis.saturating_abs()) <= tolerance
 }
 
 #[cfg(test)]

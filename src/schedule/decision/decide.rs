@@ -73,7 +73,7 @@ pub(in crate::schedule) fn decide(
     let mut job = job.clone();
 
     // Which due time is this start for? That is decided on arrival, and later calls carry the
-    // result in `call.due`.
+    // result in `call.start`.
     let mut start = call.start.clone();
     let mut clock = HostClock::Accepted;
     if call.stage == Stage::Arriving {
@@ -107,6 +107,7 @@ pub(in crate::schedule) fn decide(
         Stage::Polling => may_be_needed && refuses_requests(holders),
         Stage::Refused | Stage::Granted(_) => false,
     };
+
     Decision {
         start,
         skip_reason,

@@ -146,39 +146,48 @@ impl ScheduledStart {
     /// starts so far. Its zone is replaced only by one in which the start is punctual, because a
     /// late start may fall within the grace in another zone by chance.
     pub(in crate::schedule) fn in_best_zone(self, proven: Option<&Calendar>) -> Self {
-        let read_by =
-            |calendar: &Calendar| self.moved(Every::Calendar(calendar.clone()), self.started);
         let proven_due_time = match proven {
-            Some(calendar) if self.zone_candidates.len() > 1 => Some(read_by(calendar).due_at),
+            Some(calendar) if self.zone_candidates.len() > 1 => {
+                Some(self.with_calendar(calendar).due_at)
+            }
             _ => None,
         };
-        let candidates = self.zone_candidates.iter().map(read_by);
+
         // Among equals the first wins, which is the likeliest zone.
-        let best = candidates.min_by_key(|start| {
-            let is_proven = Some(start.due_at) == proven_due_time;
-            let is_on_time = start.is_on_time();
-            let is_convincing = start.is_punctual() || (is_proven && is_on_time);
-            Reverse((is_convincing, is_proven, is_on_time))
-        });
+        let best = self
+            .zone_candidates
+            .iter()
+            .map(|calendar| self.with_calendar(calendar))
+            .min_by_key(|start| {
+                let is_proven = Some(start.due_at) == proven_due_time;
+                let is_on_time = start.is_on_time();
+                let is_convincing = start.is_punctual() || (is_proven && is_on_time);
+                Reverse((is_convincing, is_proven, is_on_time))
+            });
         best.unwrap_or(self)
     }
 
-    /// Returns the invocation in the zone that `--every` names, if the scheduler may use another.
+    /// Returns the start in the zone that `--every` names, if the scheduler may use another.
     pub(in crate::schedule) fn in_named_zone(&self) -> Option<Self> {
         if !self.names_zone {
             return None;
         }
         let named = self.zone_candidates.first()?;
-        Some(self.moved(Every::Calendar(named.clone()), self.started))
+        Some(self.with_calendar(named))
     }
 
     /// Returns the start in a zone other than the named one, if it is near its due time in that
     /// zone.
     pub(in crate::schedule) fn in_unnamed_zone(&self) -> Option<Self> {
-        let others = self.zone_candidates.iter().skip(1).cloned();
-        others
-            .map(|calendar| self.moved(Every::Calendar(calendar), self.started))
+        self.zone_candidates
+            .iter()
+            .skip(1)
+            .map(|calendar| self.with_calendar(calendar))
             .find(Self::is_near_due_time)
+    }
+
+    fn with_calendar(&self, calendar: &Calendar) -> Self {
+        self.moved(Every::Calendar(calendar.clone()), self.started)
     }
 
     pub(in crate::schedule) fn is_near_due_time(&self) -> bool {
@@ -191,8 +200,10 @@ impl ScheduledStart {
 
     /// Returns whether the start is punctual in any zone that the scheduler may use.
     pub(in crate::schedule) fn is_punctual_somewhere(&self) -> bool {
-        let mut calendars = self.zone_candidates.iter().cloned().map(Every::Calendar);
-        calendars.any(|every| self.started.since(every.due_time_of(self.started)) < MINUTE)
+        self.zone_candidates.iter().any(|calendar| {
+            let due_at = Every::Calendar(calendar.clone()).due_time_of(self.started);
+            self.started.since(due_at) < MINUTE
+        })
     }
 
     /// Returns a punctual start for the next due time.
@@ -206,15 +217,13 @@ impl ScheduledStart {
         }
     }
 
-    /// Returns the due times after this one, up to `end`.
+    /// Returns the due times after this start's, up to `end`.
     pub(in crate::schedule) fn due_times_until(
         &self,
         end: HostTime,
     ) -> impl Iterator<Item = HostTime> {
-        let all = successors(Some(self.next), |due_at| {
-            Some(self.every.next_after(*due_at))
-        });
-        all.take_while(move |due_at| *due_at <= end)
+        successors(Some(self.next), |at| Some(self.every.next_after(*at)))
+            .take_while(move |at| *at <= end)
     }
 
     /// Returns this start with its due times recomputed for another schedule or start time.
@@ -260,12 +269,12 @@ impl ScheduledStart {
         Some(moment.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string())
     }
 
-    /// Returns the time from this due time to the next.
+    /// Returns the time from this start's due time to the next.
     pub(crate) fn period(&self) -> Duration {
         self.next.since(self.due_at)
     }
 
-    /// Returns the time to the nearer neighbour of this due time.
+    /// Returns the time from this start's due time to the previous or the next, whichever is nearer.
     pub(in crate::schedule) fn spacing(&self) -> Duration {
         self.period().min(self.due_at.since(self.previous))
     }
@@ -288,6 +297,7 @@ impl ScheduledStart {
         let Some(calendar) = self.calendar() else {
             return false;
         };
+
         // Some schedulers start a job again when the clocks go back and repeat its time.
         let seconds_set_back =
             (calendar.offset(self.due_at) - calendar.offset(self.started)).max(0);
@@ -319,41 +329,40 @@ impl ScheduledStart {
     /// Shortens a wait to what `--wait` allows. The limit counts from the due time, or with `--trigger
     /// manual` from the start.
     fn within_latest_start(&self, wait: Duration) -> Duration {
+        let Some(limit) = self.policy.latest_start else {
+            return wait;
+        };
+
         let from = if self.trigger == Trigger::Forced {
             self.started
         } else {
             self.due_at
         };
-        match self.policy.latest_start {
-            Some(length) => wait.min(
-                length
-                    .saturating_add(from.since(self.started))
-                    .saturating_sub(self.started.since(from)),
-            ),
-            None => wait,
-        }
+        let early_by = from.since(self.started);
+        let late_by = self.started.since(from);
+        let left = limit.saturating_add(early_by).saturating_sub(late_by);
+        wait.min(left)
     }
 
     /// Returns whether `--wait` no longer allows the job to begin, after waiting for `waited`.
     pub(in crate::schedule) fn is_too_late(&self, waited: Duration) -> bool {
+        if self.trigger == Trigger::Forced {
+            return false;
+        }
+
         let delay = (self.started + waited).since(self.due_at);
-        self.trigger != Trigger::Forced
-            && self
-                .policy
-                .latest_start
-                .is_some_and(|length| delay > length)
+        self.policy.latest_start.is_some_and(|limit| delay > limit)
     }
 
     /// Returns how long this start waits for the preferred hosts, unless the job is already done.
     pub(crate) fn head_start_of_others(&self) -> Duration {
-        let Some(preference) = self
-            .policy
-            .preference
-            .as_ref()
-            .filter(|_| !self.trigger.is_manual())
-        else {
+        let Some(preference) = &self.policy.preference else {
             return Duration::ZERO;
         };
+        if self.trigger.is_manual() {
+            return Duration::ZERO;
+        }
+
         // A start that waits beyond its `--wait` may no longer run the job.
         let spare = self
             .within_latest_start(Duration::MAX)
@@ -377,7 +386,7 @@ impl ScheduledStart {
     }
 
     /// Returns the lifetime of a `done` row, counted from the grant. It shrinks after a long
-    /// wait, so that the row does not suppress the next invocation.
+    /// wait, so that the row does not suppress the next start.
     pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {
         let excess = waited.saturating_sub(self.remaining() / 4);
         self.remaining() - excess.min(self.remaining() * 3 / 4)
@@ -387,10 +396,12 @@ impl ScheduledStart {
     /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
     /// before the next start, so that no processes pile up.
     pub(crate) fn standby(&self, ttl: Duration) -> Duration {
-        self.within_latest_start((self.remaining() / 2 + ttl).min(self.remaining() * 9 / 10))
+        let until_takeover = self.remaining() / 2 + ttl;
+        let before_next_start = self.remaining() * 9 / 10;
+        self.within_latest_start(until_takeover.min(before_next_start))
     }
 
-    /// Returns the time after which a run under another line counts for this due time.
+    /// Returns the time after which a run under another line counts for this start's due time.
     pub(in crate::schedule) fn earliest(&self) -> HostTime {
         let half_period = self.due_at.since(self.previous) / 2;
         let lead = match self.every {
@@ -428,7 +439,7 @@ impl ScheduledStart {
         }
     }
 
-    /// Returns whether a stamp is that of this due time, or of a later one.
+    /// Returns whether a stamp is that of this start's due time, or of a later one.
     fn is_reached_by(&self, stamp: Stamp) -> bool {
         // The same line in another time zone is the same job.
         let earliest = if stamp.line == self.line_checksum() {
@@ -439,7 +450,7 @@ impl ScheduledStart {
         stamp.at > earliest && self.due_at < stamp.until
     }
 
-    /// Returns whether a stamp is that of this due time.
+    /// Returns whether a stamp is that of this start's due time.
     pub(in crate::schedule) fn matches(&self, stamp: Stamp) -> bool {
         self.is_reached_by(stamp) && stamp.at < self.latest()
     }

@@ -24,9 +24,13 @@ impl JobRecords {
     /// Returns the record of a start's due time, and adds it if this start is the first.
     pub(in crate::schedule) fn record_or_add(&mut self, start: &ScheduledStart) -> &mut DueRecord {
         let index = self.position(start).unwrap_or_else(|| {
-            let (skew, is_manual) = (start.admission.skew, start.trigger.is_manual());
-            let record =
-                DueRecord::new(start.stamp(), start.host(), start.started, skew, is_manual);
+            let record = DueRecord::new(
+                start.stamp(),
+                start.host(),
+                start.started,
+                start.admission.skew,
+                start.trigger.is_manual(),
+            );
             self.due_times_mut().push(record);
             self.due_times().len() - 1
         });
@@ -64,8 +68,10 @@ impl ScheduledJob {
     pub(in crate::schedule) fn tried(&self, start: &ScheduledStart) -> Option<TriedDue> {
         let tried = self.records.last_tried_due()?;
         // An early run by a host with a fast clock does not count for a host whose clock is right.
-        let counts = !tried.ran_ahead_of_time || start.admission.skew != 0;
-        (counts && start.is_covered_by(tried.stamp, self.now)).then_some(tried)
+        if tried.ran_ahead_of_time && start.admission.skew == 0 {
+            return None;
+        }
+        start.is_covered_by(tried.stamp, self.now).then_some(tried)
     }
 }
 

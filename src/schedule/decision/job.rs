@@ -33,10 +33,12 @@ impl ScheduledJob {
     pub(in crate::schedule) fn read(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
         let records = JobRecords::read(row, rows, now);
         let now = now.store_time();
+
         // The stored offset is valid for the due time that follows the last run.
         let last_due = records.last_run().map(|run| run.due);
         let next_due = last_due.unwrap_or(now.taken_as_host_time()) + row.period();
         let calendar = row.cron_expression().parse::<Calendar>().ok();
+
         Self {
             key: row.key().clone(),
             calendar: calendar.map(|it| it.or_at_offset(records.zone_offset(), next_due)),
@@ -102,18 +104,25 @@ impl ScheduledJob {
     pub(crate) fn preferred_host_that_failed(&self) -> Option<&str> {
         let host = self.records.last_failure()?.host?;
         let is_preferred = is_name_of(self.records.preferred_host()?, host);
-        (is_preferred && !self.has_recorded_interruption()).then_some(host)
+        if !is_preferred || self.has_recorded_interruption() {
+            return None;
+        }
+        Some(host)
     }
 
-    /// Returns the latest due time before `due` that had a success.
+    /// Returns the latest due time that had a success, among those before the due time of `start`.
     pub(in crate::schedule) fn last_success_before(
         &self,
         start: &ScheduledStart,
     ) -> Option<HostTime> {
-        let is_earlier = |at: &HostTime| *at < start.due_at;
-        let recorded = self.records.last_successful_dues().into_iter().flatten();
-        let latest = recorded.filter(is_earlier).max();
-        latest.or_else(|| self.estimated_last_due().filter(is_earlier))
+        let recorded = self
+            .records
+            .last_successful_dues()
+            .into_iter()
+            .flatten()
+            .filter(|at| *at < start.due_at)
+            .max();
+        recorded.or_else(|| self.estimated_last_due().filter(|at| *at < start.due_at))
     }
 
     /// Derives the due time of the last success from its end, for a success that has recorded no due time.
@@ -121,6 +130,7 @@ impl ScheduledJob {
         if self.records.last_success.is_none() || self.records.resolution.is_some() {
             return None;
         }
+
         let began = self.since() - self.records.last_duration().unwrap_or_default();
         Some(self.every().due_time_of(began).taken_as_host_time())
     }

@@ -17,14 +17,15 @@ impl ScheduledJob {
     /// Returns the time since the job was due, if it is overdue.
     pub(crate) fn late(&self) -> Option<Duration> {
         let due = self.late_from()?;
-        let late = self.now.since(due);
+
         // A job that was overdue before an edit stays overdue, even if its new times have a longer
         // default grace.
         let was_overdue = self.records.overdue_edit().is_some() && self.records.grace().is_none();
-        if !(was_overdue || self.is_past_grace(due, self.now)) || self.has_timely_run(due) {
+        let is_out_of_time = was_overdue || self.is_past_grace(due, self.now);
+        if !is_out_of_time || self.has_timely_run(due) {
             return None;
         }
-        Some(late)
+        Some(self.now.since(due))
     }
 
     /// Returns the moment from which the job counts as late. May return `None` if that lies in the
@@ -37,6 +38,7 @@ impl ScheduledJob {
             // The first start may come at any time, so its due time says nothing.
             return Some(self.since());
         }
+
         let next = self.next_due(self.since());
         if self.calendar.is_none() {
             return Some(next);
@@ -91,6 +93,7 @@ impl ScheduledJob {
         if self.records.is_new() {
             return self.since();
         }
+
         // An interval counts from the start of a run, unless the run has outlasted it.
         let rest = match self.records.last_duration() {
             Some(took) if took < self.interval() => self.interval() - took,
@@ -103,19 +106,20 @@ impl ScheduledJob {
         if !self.records.was_ever_settled() {
             return self.due_time_of_first_start(calendar);
         }
+
         let first_due = calendar.next(self.since());
-        let first = ScheduledStart::starting_at(self.every(), first_due.taken_as_host_time());
+        let start = ScheduledStart::starting_at(self.every(), first_due.taken_as_host_time());
+
         // A host with a fast clock may finish before the job is due by the store's.
         let tried = self.records.last_tried_due();
         // Once another run has ended, only the due time of the last success shows such an early finish.
-        let was_last_success = self
-            .records
-            .last_successful_dues()
-            .contains(&Some(first.due_at))
-            && first_due.since(self.since()) <= default_grace(first.spacing());
+        let successes = self.records.last_successful_dues();
+        let was_last_success = successes.contains(&Some(start.due_at))
+            && first_due.since(self.since()) <= default_grace(start.spacing());
         let is_done =
-            was_last_success || tried.is_some_and(|it| it.is_settled && first.matches(it.stamp));
-        let due_at = if is_done { first.next } else { first.due_at };
+            was_last_success || tried.is_some_and(|it| it.is_settled && start.matches(it.stamp));
+
+        let due_at = if is_done { start.next } else { start.due_at };
         due_at.taken_as_store_time()
     }
 
@@ -124,6 +128,7 @@ impl ScheduledJob {
     fn due_time_of_first_start(&self, calendar: &Calendar) -> StoreTime {
         let due = self.every().due_time_of(self.since());
         let next = calendar.next(due);
+
         let first = self.records.due_times().first();
         let was_early = first.is_some_and(|it| it.stamp.at.taken_as_store_time() == next)
             && next.since(self.since()) <= default_grace(next.since(due));
@@ -136,6 +141,7 @@ impl ScheduledJob {
         if first > moment {
             return None;
         }
+
         Some(match &self.calendar {
             Some(calendar) => calendar.last(moment),
             None => {
@@ -191,8 +197,9 @@ impl ScheduledJob {
     /// earlier than the store expects, as an interval job does when the clocks change.
     pub(crate) fn is_within_grace(&self, run: &Holder) -> bool {
         let due = match self.records.last_run() {
-            Some(it) if it.token == run.grant.token && !it.is_manual => {
-                it.due.taken_as_store_time().min(self.now - run.held)
+            Some(recorded) if recorded.token == run.grant.token && !recorded.is_manual => {
+                let began = self.now - run.held;
+                recorded.due.taken_as_store_time().min(began)
             }
             _ => self.due_at(),
         };

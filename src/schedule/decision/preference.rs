@@ -26,19 +26,26 @@ impl Preference {
     /// because earlier versions accept any value of `DBLOCK_PREFER`.
     pub(crate) fn of(list: &str, host: &str) -> Option<Self> {
         let names = Vec::from_iter(Self::names(list));
-        let place = names.iter().position(|name| is_name_of(name, host));
-        let steps = |count: usize| u32::try_from(count.min(STEPS_MAX)).unwrap_or_default();
+        let favourite = *names.first()?;
+        let hosts_ahead = names
+            .iter()
+            .position(|name| is_name_of(name, host))
+            .unwrap_or(names.len());
+        if hosts_ahead == 0 {
+            return None;
+        }
+
         Some(Self {
-            favourite: (*names.first().filter(|_| place != Some(0))?).to_owned(),
-            steps: steps(place.unwrap_or(names.len())),
-            last_step: steps(names.len()),
+            favourite: favourite.to_owned(),
+            steps: steps_behind(hosts_ahead),
+            last_step: steps_behind(names.len()),
         })
     }
 
     /// Returns the names in a list of preferred hosts.
     pub(crate) fn names(list: &str) -> impl Iterator<Item = &str> {
-        let names = list.split(|letter: char| ",\"'".contains(letter) || letter.is_whitespace());
-        names.filter(|name| !name.is_empty())
+        list.split(|letter: char| ",\"'".contains(letter) || letter.is_whitespace())
+            .filter(|name| !name.is_empty())
     }
 
     /// Returns this host's delay, scaled so that even the last host waits at most `slack`.
@@ -47,12 +54,20 @@ impl Preference {
     }
 }
 
+fn steps_behind(hosts_ahead: usize) -> u32 {
+    u32::try_from(hosts_ahead.min(STEPS_MAX)).unwrap_or_default()
+}
+
 /// Returns whether a person who gives this name means this host. Case does not matter, and either may
 /// lack its domain. But two names in different domains are two hosts.
 pub(crate) fn is_name_of(name: &str, host: &str) -> bool {
-    let [name, host] = [name, host].map(|text| text.trim_end_matches('.').to_lowercase());
-    let is_short_for = |short: &str, full: &str| full.split('.').next() == Some(short);
+    let name = name.trim_end_matches('.').to_lowercase();
+    let host = host.trim_end_matches('.').to_lowercase();
     name == host || is_short_for(&name, &host) || is_short_for(&host, &name)
+}
+
+fn is_short_for(short: &str, full: &str) -> bool {
+    full.split('.').next() == Some(short)
 }
 
 #[cfg(test)]

@@ -55,21 +55,18 @@ impl ScheduledJob {
     pub(in crate::schedule) fn note_holders(&mut self, holders: &[Holder]) {
         let run = renewing_run(holders);
         self.running = run.map(|run| run.held);
-        self.has_run_too_long = run.is_some_and(|run| {
-            if self.is_lease_of_job(run, None) {
-                !self.takes_usual_time(run)
-            } else {
-                // Another command keeps the job from running, so allow it only the job's usual
-                // time.
-                !is_usual(run.held, self.records.last_duration())
-            }
-        });
+        self.has_run_too_long = match run {
+            Some(run) if self.is_lease_of_job(run, None) => !self.takes_usual_time(run),
+            // Another command keeps the job from running, so allow it only the job's usual time.
+            Some(run) => !is_usual(run.held, self.records.last_duration()),
+            None => false,
+        };
     }
 }
 
 impl ScheduledStart {
-    /// Returns whether a lease is recent enough to belong to a run for this due time. The start then
-    /// stands by, but cannot skip the job: the lease may be another command's.
+    /// Returns whether a lease is recent enough to belong to a run for this start's due time. The start
+    /// then stands by, but cannot skip the job: the lease may be another command's.
     pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
         row.state == State::Held && row.kind == Kind::Run && self.is_within_reach(row.held, waited)
     }
@@ -112,5 +109,8 @@ pub(crate) fn is_too_long(run: &Holder, longest: Option<Duration>) -> bool {
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
 pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
-    held <= usually.map_or(DAY, |usual| usual * 3 + MINUTE)
+    match usually {
+        Some(usual) => held <= usual * 3 + MINUTE,
+        None => held <= DAY,
+    }
 }

@@ -12,10 +12,15 @@ impl ScheduledJob {
     /// can pass none.
     pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
         let run = self.records.last_run()?;
-        let is_its_lease = |row: &Holder| row.state.is_live() && row.grant.token == run.token;
-        let is_running =
-            run.end == RecordedRunState::Unrecorded && holders.iter().any(is_its_lease);
-        (run.had_job && run.end != RecordedRunState::HasResult && !is_running).then_some(run)
+        if !run.had_job || run.end == RecordedRunState::HasResult {
+            return None;
+        }
+
+        let is_running = run.end == RecordedRunState::Unrecorded
+            && holders
+                .iter()
+                .any(|row| row.state.is_live() && row.grant.token == run.token);
+        if is_running { None } else { Some(run) }
     }
 
     /// Returns another start's interrupted run for the same due time.
@@ -32,8 +37,10 @@ impl ScheduledJob {
     pub(in crate::schedule) fn runs_without_result(&self, start: &ScheduledStart) -> u16 {
         let record = self.records.record(start);
         let earlier = record.map_or(0, DueRecord::earlier_interruptions);
-        let last = self.last_run_of_others(start);
-        earlier.saturating_add(last.is_some_and(|run| !run.end.is_closed()).into())
+        match self.last_run_of_others(start) {
+            Some(run) if !run.end.is_closed() => earlier.saturating_add(1),
+            _ => earlier,
+        }
     }
 
     /// Returns whether the last run was interrupted or is still in progress.
@@ -45,8 +52,10 @@ impl ScheduledJob {
 
     /// Returns whether the last run with a recorded end was interrupted.
     pub(crate) fn has_recorded_interruption(&self) -> bool {
-        let is_last_end = |run: Run| run.token == self.records.last_ended();
-        self.interrupted_run(&[]).is_some_and(is_last_end) || self.records.was_cancelled()
+        let was_interrupted = self
+            .interrupted_run(&[])
+            .is_some_and(|run| run.token == self.records.last_ended());
+        was_interrupted || self.records.was_cancelled()
     }
 
     /// Returns whether a run has begun since the last recorded end. Its record then hides whether
@@ -58,19 +67,31 @@ impl ScheduledJob {
 
     /// Returns the host on which another start has begun the job for this due time, if one has.
     pub(in crate::schedule) fn earlier_run(&self, start: &ScheduledStart) -> Option<String> {
-        let mut begun = self.records.only_runs().iter();
-        if let Some(run) = begun.rfind(|run| start.is_covered_by(run.stamp, self.now)) {
-            return (run.start != start.identity.id).then(|| run.host.clone());
+        let only_run = self
+            .records
+            .only_runs()
+            .iter()
+            .rfind(|run| start.is_covered_by(run.stamp, self.now));
+        if let Some(run) = only_run {
+            let is_own = run.start == start.identity.id;
+            return if is_own { None } else { Some(run.host.clone()) };
         }
+
         // The run may have come from a line without `--at-most-once`.
-        if let Some(run) = self.last_run_of_others(start).filter(|run| run.had_job) {
+        if let Some(run) = self.last_run_of_others(start)
+            && run.had_job
+        {
             return Some(run.job.host);
         }
+
         let record = self.records.record(start);
         let has_failed = self.tried(start).is_some_and(|tried| tried.failures > 0);
         let was_interrupted = record.is_some_and(|record| record.earlier_interruptions() > 0);
         let was_early = self.records.was_begun_ahead_of_time(start.due_at);
-        (has_failed || was_interrupted || was_early).then(|| "another host".to_owned())
+        if has_failed || was_interrupted || was_early {
+            return Some("another host".to_owned());
+        }
+        None
     }
 
     /// Returns the host on which the job was started for the latest due time, if that was with
@@ -79,21 +100,28 @@ impl ScheduledJob {
         let run = self.records.only_runs().last()?;
         let latest = self.calendar.as_ref()?.last(self.now);
         let start = ScheduledStart::starting_at(self.every(), latest.taken_as_host_time());
-        (start.matches(run.stamp) && !self.has_recorded_success(&start)).then_some(&run.host)
+        if !start.matches(run.stamp) || self.has_recorded_success(&start) {
+            return None;
+        }
+        Some(&run.host)
     }
 
     /// Like [`Self::host_of_only_run`], for the due times of a gap.
     pub(crate) fn host_of_only_run_in(&self, gap: Missed) -> Option<&str> {
-        let mut begun = self.records.only_runs().iter();
-        let run = begun
-            .rfind(|run| (gap.first..=gap.last).contains(&run.stamp.at.taken_as_store_time()))?;
+        let span = gap.first..=gap.last;
+        let run = self
+            .records
+            .only_runs()
+            .iter()
+            .rfind(|run| span.contains(&run.stamp.at.taken_as_store_time()))?;
         Some(&run.host)
     }
 
     /// Returns the last run for a due time, except the start's own run, which a repeated check-in would
     /// find.
     fn last_run_of_others(&self, start: &ScheduledStart) -> Option<Run> {
-        let is_own = |run: &Run| run.started == start.started && run.job == start.identity.job;
-        self.records.run_for(start).filter(|run| !is_own(run))
+        let run = self.records.run_for(start)?;
+        let is_own = run.started == start.started && run.job == start.identity.job;
+        if is_own { None } else { Some(run) }
     }
 }

@@ -83,8 +83,13 @@ impl ScheduledJob {
         let resolution = self.records.resolution.as_ref()?;
         // With an interval, a start that has been waiting may have any due time.
         let was_waiting = start.is_interval() && self.now.since(resolution.at) < waited;
-        let by = resolution.by.clone();
-        (was_waiting || self.has_recorded_success(start)).then_some(SkipReason::Resolved { by })
+        if !was_waiting && !self.has_recorded_success(start) {
+            return None;
+        }
+
+        Some(SkipReason::Resolved {
+            by: resolution.by.clone(),
+        })
     }
 
     /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the start
@@ -98,13 +103,17 @@ impl ScheduledJob {
         if refuses_requests(rows) {
             return None;
         }
+
         if start.policy.at_most_once
             && start.trigger != Trigger::Forced
             && let Some(host) = self.earlier_run(start)
         {
             return Some(SkipReason::AlreadyStarted { host });
         }
-        start.is_too_late(waited).then_some(SkipReason::TooLate)
+        if start.is_too_late(waited) {
+            return Some(SkipReason::TooLate);
+        }
+        None
     }
 
     /// Finds a success that counts for this start. For an interval, only a `done` row can show one.
@@ -114,8 +123,10 @@ impl ScheduledJob {
         rows: &[Holder],
         waited: Duration,
     ) -> Option<SkipReason> {
-        let mut done_rows = rows.iter().filter(|row| row.state == State::Done);
-        let done_row = done_rows.find(|row| self.done_row_covers(start, row, waited));
+        let done_row = rows
+            .iter()
+            .find(|row| row.state == State::Done && self.done_row_covers(start, row, waited));
+
         let next_in = match start.every {
             Every::Interval(_) => done_row?.remaining,
             Every::Calendar(_) => {
@@ -125,6 +136,7 @@ impl ScheduledJob {
                 start.remaining().saturating_sub(waited)
             }
         };
+
         let (host, ago) = match (self.last_host(), done_row) {
             (Some(host), _) => (host.to_owned(), self.age()),
             (None, Some(row)) => (row.claimant.host.clone(), row.held),
@@ -149,6 +161,7 @@ impl ScheduledJob {
                 // interval.
                 let age = length.saturating_sub(row.remaining).max(row.held);
                 let age_at_start = age.saturating_sub(waited);
+
                 // A person who tries the job out must not cancel the scheduler's next run.
                 let was_trial =
                     self.records.was_manual(row.grant.token) && !start.trigger.is_manual();
@@ -172,14 +185,21 @@ impl ScheduledJob {
             return None;
         }
         let tries = start.policy.tries?;
-        let unsettled = self.tried(start).filter(|tried| !tried.is_settled);
-        let failures = unsettled.map_or(0, |tried| tried.failures);
+
+        let failures = match self.tried(start) {
+            Some(tried) if !tried.is_settled => tried.failures,
+            _ => 0,
+        };
+
         // A run without a result was interrupted, unless it still has its lease.
-        let is_running =
-            |row: &Holder| row.state.is_live() && self.is_lease_of_job(row, Some(start));
-        let interruptions = self
-            .runs_without_result(start)
-            .saturating_sub(rows.iter().any(is_running).into());
+        let mut interruptions = self.runs_without_result(start);
+        let is_running = rows
+            .iter()
+            .any(|row| row.state.is_live() && self.is_lease_of_job(row, Some(start)));
+        if is_running {
+            interruptions = interruptions.saturating_sub(1);
+        }
+
         // The first interruption uses up no try, because it need not be the job's fault.
         let used = failures.saturating_add(interruptions.saturating_sub(1));
         if used < tries {

@@ -8,25 +8,27 @@
 use super::calendar::Calendar;
 use super::due::{NEAR, ScheduledStart};
 use super::job::ScheduledJob;
-use crate::records::journal::DueRecord;
 
 impl ScheduledJob {
     pub(in crate::schedule) fn choose_zone(&self, start: ScheduledStart) -> ScheduledStart {
-        let proven = self.proven_calendar();
+        let mut proven = self.proven_calendar();
         let Some(named) = start.in_named_zone() else {
             return start.in_best_zone(proven);
         };
+
         // A calendar that was only declared, with no recorded start, proves nothing about the zone.
-        let proven = proven.filter(|_| !self.records.due_times().is_empty());
-        let has_fitted = proven.is_some_and(|stored| is_read_by(&named, stored));
+        if self.records.due_times().is_empty() {
+            proven = None;
+        }
+        let has_fitted = proven.is_some_and(|stored| has_due_time_of(stored, &named));
+
         let Some(unnamed) = start.in_unnamed_zone() else {
-            let fits = named.is_on_time() || has_fitted;
-            return if fits {
-                named
-            } else {
-                start.in_best_zone(proven)
-            };
+            if named.is_on_time() || has_fitted {
+                return named;
+            }
+            return start.in_best_zone(proven);
         };
+
         let takes_named = match self.is_cron_tz_obeyed(&start) {
             // A line that starts every hour is near a due time once a day in any zone.
             Some(true) => named.is_on_time() || has_fitted,
@@ -41,13 +43,19 @@ impl ScheduledJob {
     /// Returns whether cron obeys `CRON_TZ`, if known. Earlier versions do not record that, so it is also
     /// derived from the recorded starts.
     fn is_cron_tz_obeyed(&self, start: &ScheduledStart) -> Option<bool> {
-        let is_near = |record: &&DueRecord| record.started().since(record.stamp.at) < NEAR;
-        let mut near_starts = self.records.due_times().iter().rev().filter(is_near);
-        let shown_by =
-            |record: &DueRecord| shown_by(&start.moved(start.every.clone(), record.started()));
+        if let Some(is_obeyed) = self.records.is_cron_tz_obeyed() {
+            return Some(is_obeyed);
+        }
+
         self.records
-            .is_cron_tz_obeyed()
-            .or_else(|| near_starts.find_map(shown_by))
+            .due_times()
+            .iter()
+            .rev()
+            .filter(|record| record.started().since(record.stamp.at) < NEAR)
+            .find_map(|record| {
+                let earlier_start = start.moved(start.every.clone(), record.started());
+                obeys_cron_tz(&earlier_start)
+            })
     }
 
     /// Records what a start shows about its scheduler, once its zone has been chosen.
@@ -55,7 +63,7 @@ impl ScheduledJob {
         if !start.trigger.is_manual()
             && start.is_near_due_time()
             && start.admission.skew == 0
-            && let Some(is_obeyed) = shown_by(start)
+            && let Some(is_obeyed) = obeys_cron_tz(start)
         {
             self.records.set_cron_tz_obeyed(is_obeyed);
         }
@@ -68,13 +76,14 @@ impl ScheduledJob {
         let (Some(named), Some(stored)) = (start.in_named_zone(), &self.calendar) else {
             return false;
         };
+
         let has_same_fields = named.calendar().map(Calendar::fields) == Some(stored.fields());
         let is_chosen = named.due_at == start.due_at && named.next == start.next;
         !start.trigger.is_manual()
             && is_chosen
             && named.is_on_time()
             && has_same_fields
-            && !is_read_by(&named, stored)
+            && !has_due_time_of(stored, &named)
     }
 
     /// Returns whether the last due time, if there is one, had a start within its grace.
@@ -96,13 +105,17 @@ impl ScheduledJob {
 
 /// Returns whether the scheduler obeys `CRON_TZ`. Returns `None` if the start is near a due time in both
 /// zones, or in neither.
-fn shown_by(start: &ScheduledStart) -> Option<bool> {
+fn obeys_cron_tz(start: &ScheduledStart) -> Option<bool> {
     let fits_named = start.in_named_zone()?.is_near_due_time();
-    (fits_named != start.in_unnamed_zone().is_some()).then_some(fits_named)
+    let fits_unnamed = start.in_unnamed_zone().is_some();
+    if fits_named == fits_unnamed {
+        return None;
+    }
+    Some(fits_named)
 }
 
 /// Returns whether a calendar has the due time of a start.
-fn is_read_by(start: &ScheduledStart, calendar: &Calendar) -> bool {
+fn has_due_time_of(calendar: &Calendar, start: &ScheduledStart) -> bool {
     calendar.last(start.due_at) == start.due_at
 }
 
