@@ -67,7 +67,12 @@ impl Span {
             page.to = edges.into_iter().fold(self.to, i64::min);
             rest.from = page.to.saturating_add(1);
         }
-        (page, (page != self).then_some(rest))
+
+        if page == self {
+            (page, None)
+        } else {
+            (page, Some(rest))
+        }
     }
 }
 

@@ -42,8 +42,11 @@ impl dyn Columns + '_ {
             Some(Datum::Text(digits)) => digits.parse().ok(),
             Some(Datum::Invalid) => None,
         };
-        let number = wide.and_then(|number| number.try_into().ok());
-        number.map(Some).ok_or_else(|| self.invalid(name))
+
+        match wide.map(T::try_from) {
+            Some(Ok(number)) => Ok(Some(number)),
+            Some(Err(_)) | None => Err(self.invalid(name)),
+        }
     }
 
     pub(super) fn optional_text(&self, name: &str) -> Result<Option<String>> {
@@ -161,7 +164,10 @@ fn unsigned(number: i128) -> u64 {
 }
 
 fn nullable(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "NULL".to_owned(), |value| value.to_string())
+    match value {
+        Some(value) => value.to_string(),
+        None => "NULL".to_owned(),
+    }
 }
 
 impl Dialect {
@@ -195,32 +201,41 @@ impl Dialect {
     }
 
     fn grant_columns(&self, grant: &Grant, kind: Kind, claimant: &Claimant) -> Vec<Assignment> {
-        let (key, slot) = (&grant.key, grant.slot);
-        let mut columns = self.holder_columns(key, slot, &grant.owner, kind, claimant);
+        let mut columns = self.holder_columns(&grant.key, grant.slot, &grant.owner, kind, claimant);
         columns.push(("token", self.number(grant.token.0)));
         columns
     }
 
     /// Returns the columns of a lease that begins now, except `token` and `acquired_at`.
     pub(crate) fn lease_columns(&self, request: &Request) -> Vec<Assignment> {
-        let (key, slot) = (&request.key, request.slot);
         let terms = &request.terms;
-        let until = |start: &str, length| match length {
-            Duration::ZERO => "0".to_owned(),
-            length => format!("{start}+{}", self.millis(length)),
-        };
         let once_per = terms.once_per.unwrap_or_default();
-        let mut row =
-            self.holder_columns(key, slot, &request.owner, request.kind, &request.claimant);
+
+        let mut row = self.holder_columns(
+            &request.key,
+            request.slot,
+            &request.owner,
+            request.kind,
+            &request.claimant,
+        );
         row.extend([
-            ("expire_at", until(self.clock, request.ttl.get())),
+            ("expire_at", self.deadline(self.clock, request.ttl.get())),
             ("ttl_ms", self.millis(request.ttl.get())),
             ("slots", terms.slots.to_string()),
             ("delay_ms", self.millis(terms.lock_delay)),
-            ("keep_until", until(self.clock, terms.at_least)),
-            ("done_until", until(self.now, once_per)),
+            ("keep_until", self.deadline(self.clock, terms.at_least)),
+            ("done_until", self.deadline(self.now, once_per)),
         ]);
         row
+    }
+
+    /// Returns the time `length` after `start`. A length of zero gives 0, which has always passed.
+    fn deadline(&self, start: &str, length: Duration) -> String {
+        if length.is_zero() {
+            "0".to_owned()
+        } else {
+            format!("{start}+{}", self.millis(length))
+        }
     }
 
     /// Returns the columns of a row that the client has computed.
@@ -228,6 +243,7 @@ impl Dialect {
         let revocation = row.revocation.as_ref();
         let by = revocation.map(|revocation| revocation.by.as_str());
         let reason = revocation.and_then(|revocation| revocation.reason.as_deref());
+
         let mut columns = self.grant_columns(&row.grant, row.kind, &row.claimant);
         columns.extend([
             ("state", self.text(row.phase.as_str())),
@@ -246,8 +262,16 @@ impl Dialect {
     }
 
     pub(crate) fn entry_columns(&self, entry: &Entry) -> Vec<Assignment> {
-        let or_ago = |at: Option<i64>, ago| at.map_or_else(|| self.ago(ago), |at| at.to_string());
         let waited = entry.waited.map(|waited| self.millis(waited));
+        let acquired_at = match entry.acquired_at {
+            Some(at) => at.to_string(),
+            None => self.ago(entry.held),
+        };
+        let ended_at = match entry.ended_at {
+            Some(at) => at.to_string(),
+            None => self.ago(Duration::ZERO),
+        };
+
         let mut columns = self.grant_columns(&entry.grant, entry.kind, &entry.claimant);
         columns.extend([
             ("outcome", self.text(entry.ending.as_str())),
@@ -257,8 +281,8 @@ impl Dialect {
             ("waited_ms", nullable(waited)),
             ("held_ms", self.millis(entry.held)),
             ("renewals", self.number(entry.renewals)),
-            ("acquired_at", or_ago(entry.acquired_at, entry.held)),
-            ("ended_at", or_ago(entry.ended_at, Duration::ZERO)),
+            ("acquired_at", acquired_at),
+            ("ended_at", ended_at),
             ("hearsay", entry.reported_by_others.to_string()),
         ]);
         columns

@@ -50,24 +50,32 @@ pub(crate) fn assign(row: &[Assignment]) -> String {
     join(row.iter().map(|(name, to)| format!("{name}={to}")), ",")
 }
 
+/// Returns whether a byte in a literal means the same in every mode and character set of a server.
+fn is_plain(byte: u8) -> bool {
+    matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\'
+}
+
 impl Dialect {
     pub(crate) fn table(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
 
-    /// Returns a text as a literal: verbatim if it means the same in every mode and
-    /// character set of a server, and in hexadecimal digits otherwise.
+    /// Returns a text as a literal: verbatim if all its bytes are plain, and in hexadecimal digits
+    /// otherwise.
     pub(crate) fn text(&self, value: &str) -> String {
-        let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\';
         if value.bytes().all(is_plain) {
             format!("'{value}'")
         } else {
-            (self.unhex)(&join(value.bytes().map(|byte| format!("{byte:02x}")), ""))
+            let digits = join(value.bytes().map(|byte| format!("{byte:02x}")), "");
+            (self.unhex)(&digits)
         }
     }
 
     pub(crate) fn optional(&self, value: Option<&str>) -> String {
-        value.map_or_else(|| "NULL".to_owned(), |value| self.text(value))
+        match value {
+            Some(value) => self.text(value),
+            None => "NULL".to_owned(),
+        }
     }
 
     pub(crate) fn number(&self, value: u64) -> String {
@@ -89,8 +97,11 @@ impl Dialect {
 
     /// Matches the rows of these keys, or of all keys if there are none.
     pub(crate) fn of_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> String {
-        let literal = |key: &Key| self.text(key.as_str());
-        match &keys.into_iter().map(literal).collect::<Vec<_>>()[..] {
+        let literals: Vec<_> = keys
+            .into_iter()
+            .map(|key| self.text(key.as_str()))
+            .collect();
+        match literals.as_slice() {
             [] => "TRUE".to_owned(),
             [key] => format!("lock_key={key}"),
             keys => format!("lock_key IN ({})", keys.join(",")),
@@ -110,7 +121,7 @@ impl Dialect {
 
     /// Matches the schedule state of a key, or of all keys.
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
-        let slots = Vec::from_iter(schedule_slots().map(|slot| slot.to_string())).join(",");
+        let slots = join(schedule_slots().map(|slot| slot.to_string()), ",");
         format!("slot IN ({slots}) AND {}", self.of_keys(key))
     }
 

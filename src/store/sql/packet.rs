@@ -59,12 +59,12 @@ impl Packet {
     }
 
     pub(crate) fn transactions(&self) -> impl Iterator<Item = &[String]> {
-        let ends = self.commits.iter().copied().chain([self.statements.len()]);
         let starts = [0].into_iter().chain(self.commits.iter().copied());
-        let all = starts
+        let ends = self.commits.iter().copied().chain([self.statements.len()]);
+        starts
             .zip(ends)
-            .map(|(from, to)| &self.statements[from..to]);
-        all.filter(|statements| !statements.is_empty())
+            .map(|(from, to)| &self.statements[from..to])
+            .filter(|statements| !statements.is_empty())
     }
 }
 
@@ -100,8 +100,10 @@ impl Exchange {
 
     /// Returns why a result is missing.
     pub(crate) fn failure(&self) -> StoreError {
-        let missing = || StoreError::Unavailable("the server did not answer all statements".into());
-        self.error.clone().unwrap_or_else(missing)
+        match &self.error {
+            Some(error) => error.clone(),
+            None => StoreError::Unavailable("the server did not answer all statements".into()),
+        }
     }
 
     /// Returns the server's error code if this statement failed.
@@ -114,7 +116,10 @@ impl Exchange {
     }
 
     pub(crate) fn into_results(self) -> Result<Vec<StatementResult>> {
-        self.error.map_or(Ok(self.results), Err)
+        match self.error {
+            Some(error) => Err(error),
+            None => Ok(self.results),
+        }
     }
 }
 

@@ -40,6 +40,7 @@ pub(crate) trait LockTable: Tables + SqlClient {
         if let Some(rows) = KeyRows::read(&found)? {
             return Ok(rows);
         }
+
         let time = self.ask(format!("SELECT {} AS now_ms", Self::SQL.clock))?;
         Ok(KeyRows {
             rows: Rows::new(),
@@ -77,7 +78,11 @@ impl KeyRows {
         let Some(&(_, now)) = found.first() else {
             return Ok(None);
         };
-        let rows = Rows::from_iter(found.into_iter().map(|(row, _)| (row.grant.slot, row)));
+
+        let rows = found
+            .into_iter()
+            .map(|(row, _)| (row.grant.slot, row))
+            .collect();
         Ok(Some(Self { rows, now }))
     }
 }
@@ -89,7 +94,8 @@ fn read_now(columns: &dyn Columns) -> Result<Now> {
 
 /// Reads a row, which may be obsolete, and the server's time.
 pub(crate) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
-    let (now, acquired_at) = (read_now(columns)?, columns.optional("acquired_ms")?);
+    let now = read_now(columns)?;
+    let acquired_at = columns.optional("acquired_ms")?;
     let mut row = columns.lock(acquired_at.unwrap_or(now.clock), acquired_at)?;
     // Stays in range whatever another program has written.
     row.expires_at = row.expires_at.max(0);
@@ -101,8 +107,12 @@ pub(crate) fn read_as<T>(
     result: &StatementResult,
     view: fn(Row, Now) -> Option<T>,
 ) -> Result<Vec<T>> {
-    let rows = result.read(read_row)?.into_iter();
-    Ok(rows.filter_map(|(row, now)| view(row, now)).collect())
+    let accepted = result
+        .read(read_row)?
+        .into_iter()
+        .filter_map(|(row, now)| view(row, now))
+        .collect();
+    Ok(accepted)
 }
 
 pub(crate) fn holders(result: &StatementResult) -> Result<Vec<Holder>> {
@@ -126,6 +136,7 @@ pub(crate) fn renewed(
     if extended && own.is_some() {
         return Ok(Renewed::Extended);
     }
+
     // The renewal changed no row, yet the read shows our row as renewable: the two statements were
     // answered by servers that disagree. A released row that still keeps its slot closed is not
     // renewable, so it is no contradiction.
@@ -148,8 +159,10 @@ const OVERDUE: Duration = Duration::from_millis(500);
 /// Shows a slot as held to a client that failed to lock it, even if its lease has expired by the
 /// server's clock.
 pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
-    let expired = |row: &&mut Holder| row.grant.slot == slot && row.state == State::Expired;
-    if let Some(row) = rows.iter_mut().find(expired) {
+    let expired = rows
+        .iter_mut()
+        .find(|row| row.grant.slot == slot && row.state == State::Expired);
+    if let Some(row) = expired {
         row.state = State::Held;
         row.remaining = OVERDUE;
     }
@@ -220,7 +233,11 @@ pub(crate) fn after_grant(error: StoreError) -> StoreError {
 /// batch, which outpaces the table's growth and costs the other calls nothing.
 pub(crate) fn age_to_trim(retention: Retention) -> Option<Duration> {
     let limit = retention.limit()?;
-    (fastrand::u8(..16) == 0).then_some(limit)
+    if fastrand::u8(..16) == 0 {
+        Some(limit)
+    } else {
+        None
+    }
 }
 
 /// Splits a schema file into statements, without comments.
@@ -230,6 +247,7 @@ pub(crate) fn statements(schema: &str) -> Vec<String> {
         .map(|line| line.split(" -- ").next().unwrap_or_default().trim_end())
         .filter(|line| !line.starts_with("--"))
         .collect();
+
     code.join("\n")
         .split(';')
         .map(|statement| statement.trim().to_owned())

@@ -29,13 +29,17 @@ impl SqlState {
         expired: Option<Handle>,
     ) {
         let rows = exchange.get(rows);
-        self.decision
-            .await_with(rows.and_then(|rows| KeyRows::read(rows).ok()?));
-        let schedules = rows.map(|rows| read_as(rows, Row::as_schedule));
-        let may_have_schedule = !matches!(schedules, Some(Ok(none)) if none.is_empty());
+        let rows_at_grant = rows.and_then(|rows| KeyRows::read(rows).ok().flatten());
+        self.decision.await_with(rows_at_grant);
+
+        let may_have_schedule = match rows.map(|rows| read_as(rows, Row::as_schedule)) {
+            Some(Ok(schedules)) => !schedules.is_empty(),
+            Some(Err(_)) | None => true,
+        };
         self.run.begin(may_have_schedule);
-        if let Some(entry) =
-            expired.and_then(|handle| ended_by_takeover(exchange.get(handle)?, rows))
+
+        if let Some(expired) = expired.and_then(|handle| exchange.get(handle))
+            && let Some(entry) = ended_by_takeover(expired, rows)
         {
             self.predecessor = Some(entry);
             self.has_tried_predecessor = false;
@@ -47,14 +51,21 @@ impl SqlState {
 /// but its end time must not be after the new grant in `rows`, or the history would show two
 /// holders.
 fn ended_by_takeover(expired: &StatementResult, rows: Option<&StatementResult>) -> Option<Entry> {
-    let (old, now) = expired.read(read_row).ok()?.pop()?;
-    let old = old.holder(now)?;
-    let rows = rows.and_then(|rows| holders(rows).ok()).unwrap_or_default();
-    let new = rows.iter().find(|row| row.grant.slot == old.grant.slot);
-    let granted_at = new.and_then(|row| row.acquired_at);
+    let (expired_row, now) = expired.read(read_row).ok()?.pop()?;
+    let predecessor = expired_row.holder(now)?;
+
+    let holders = rows.and_then(|rows| holders(rows).ok()).unwrap_or_default();
+    let successor = holders
+        .iter()
+        .find(|holder| holder.grant.slot == predecessor.grant.slot);
+    let ended_at = match successor.and_then(|holder| holder.acquired_at) {
+        Some(granted_at) => now.clock.min(granted_at),
+        None => now.clock,
+    };
+
     Some(Entry {
-        ended_at: Some(now.clock.min(granted_at.unwrap_or(i64::MAX))),
-        ..Entry::reported_by_others(&old, Ending::Expired, None)
+        ended_at: Some(ended_at),
+        ..Entry::reported_by_others(&predecessor, Ending::Expired, None)
     })
 }
 
@@ -98,7 +109,7 @@ pub(super) struct RunRecords {
     is_missing_from_schedule: bool,
     /// Whether the release has yet to be tried together with the run's last records.
     may_combine_release: bool,
-    /// The run whose context has been dealt with by its release.
+    /// The run whose release already wrote the context columns. `keep_context` skips it.
     context_kept_for: Option<Grant>,
 }
 

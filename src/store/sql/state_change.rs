@@ -28,12 +28,14 @@ pub(super) fn change_state<L: LockTable, T>(
             Some(known) => known,
             None => table.read_key(key)?,
         };
+
         let mut rows = before.clone();
         let answer = rule(&mut rows, now);
         if StateChange::between::<L>(&before, &rows).store(table)? {
             return Ok(answer);
         }
     }
+
     Err(StoreError::Transient(format!(
         "other hosts keep changing the state of \"{key}\""
     )))
@@ -54,25 +56,29 @@ struct Write {
 
 impl StateChange {
     pub(super) fn between<T: LockTable + ?Sized>(before: &Rows, after: &Rows) -> Self {
-        let has_changed =
-            |row: &&Row| is_state_slot(row.grant.slot) && before.get(&row.grant.slot) != Some(row);
-        let mut changed = Vec::from_iter(after.values().filter(has_changed));
+        let mut changed: Vec<&Row> = after
+            .values()
+            .filter(|row| is_state_slot(row.grant.slot))
+            .filter(|row| before.get(&row.grant.slot) != Some(row))
+            .collect();
         changed.sort_by_key(|row| write_order(row.grant.slot));
-        let write = |row: &Row| {
+
+        let mut writes = Vec::new();
+        for row in changed {
             let stored = before.get(&row.grant.slot);
-            Write {
+            writes.push(Write {
                 row: row.clone(),
                 statement: write_state::<T>(row, stored),
                 is_insert: stored.is_none(),
-            }
-        };
+            });
+        }
+
         let removed = before
             .values()
-            .filter(|row| !after.contains_key(&row.grant.slot));
-        Self {
-            writes: changed.into_iter().map(write).collect(),
-            removed: removed.map(|row| row.grant.clone()).collect(),
-        }
+            .filter(|row| !after.contains_key(&row.grant.slot))
+            .map(|row| row.grant.clone())
+            .collect();
+        Self { writes, removed }
     }
 
     /// Only the first write of a chain may be an insert. A later one would wait for MariaDB's
@@ -104,6 +110,7 @@ impl StateChange {
         if self.writes.len() > 1 && self.can_be_chained() && table.can_combine() {
             return self.store_as_chain(table);
         }
+
         for write in &self.writes {
             if table.execute(&write.statement)? == 0 {
                 return Ok(false);
@@ -116,22 +123,28 @@ impl StateChange {
     }
 
     fn store_as_chain<T: LockTable + ?Sized>(&self, table: &mut T) -> Result<bool> {
-        let [begin, commit] = match T::BEGIN_AND_COMMIT {
-            Some(statements) => statements.map(|statement| Some(statement.to_owned())),
-            None => [None, None],
-        };
         let mut packet = Packet::default();
-        packet.extend(begin);
-        let (last, _) = self.chain::<T>(&mut packet);
-        packet.extend(commit);
-        let results = table.exchange(&packet).into_results();
-        if results.is_err() && T::BEGIN_AND_COMMIT.is_some() {
-            // Do not leave a transaction open.
-            table.disconnect();
+        if let Some([begin, _]) = T::BEGIN_AND_COMMIT {
+            packet.push(begin);
         }
-        let results = results?;
-        let last = last.and_then(|Handle(position)| results.get(position));
-        Ok(last.is_some_and(|result| result.affected > 0))
+        let (last_write, _) = self.chain::<T>(&mut packet);
+        if let Some([_, commit]) = T::BEGIN_AND_COMMIT {
+            packet.push(commit);
+        }
+
+        let results = match table.exchange(&packet).into_results() {
+            Ok(results) => results,
+            Err(error) => {
+                if T::BEGIN_AND_COMMIT.is_some() {
+                    // Do not leave a transaction open.
+                    table.disconnect();
+                }
+                return Err(error);
+            }
+        };
+
+        let last_result = last_write.and_then(|Handle(position)| results.get(position));
+        Ok(last_result.is_some_and(|result| result.affected > 0))
     }
 }
 
@@ -147,10 +160,12 @@ fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String
         ("expire_at", "0".to_owned()),
         ("keep_until", i64::MAX.to_string()),
     ]);
+
     if before.is_none_or(|before| before.grant != row.grant) {
         values.push(("owner_id", sql.text(row.grant.owner.as_str())));
         values.push(("acquired_at", T::ACQUIRED_NOW.to_owned()));
     }
+
     let Some(before) = before else {
         values.extend([
             ("lock_key", sql.text(row.grant.key.as_str())),
@@ -161,7 +176,9 @@ fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String
         ]);
         return T::insert_once(values);
     };
-    let (table, changes) = (sql.table("lock"), assign(&values));
+
+    let table = sql.table("lock");
+    let changes = assign(&values);
     let which = sql.of_grant(&before.grant);
     let same_note = sql.has_note_of(before);
     format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")

@@ -105,15 +105,20 @@ impl Dialect {
         by: &Claimant,
         own: &[Assignment],
     ) -> String {
-        let until = length.map(|length| format!("{}+{}", self.clock, self.millis(length)));
+        let expire_at = match length {
+            Some(length) => format!("{}+{}", self.clock, self.millis(length)),
+            None => i64::MAX.to_string(),
+        };
+
         let mut row = self.holder_columns(key, BLOCK_SLOT, &Owner::generate(), Kind::Block, by);
         row.extend_from_slice(own);
         row.extend([
             ("ttl_ms", "0".to_owned()),
             ("slots", "0".to_owned()),
             ("state", "'blocked'".to_owned()),
-            ("expire_at", until.unwrap_or(i64::MAX.to_string())),
+            ("expire_at", expire_at),
         ]);
+
         // Key and slot stay the same.
         let changes = assign(&row[2..]);
         self.upsert(&self.table("lock"), "lock_key,slot", &row, &changes)
@@ -148,7 +153,10 @@ impl Dialect {
             ("pid", waiter.pid.to_string()),
             ("user_name", self.text(&waiter.user)),
         ];
-        row.extend(own);
+        if let Some(column) = own {
+            row.push(column);
+        }
+
         let changes = format!("seen={clock}");
         self.upsert(&self.table("waiter"), "waiter_id", &row, &changes)
     }
@@ -219,11 +227,13 @@ impl Dialect {
         let table = self.table("skip");
         let token = self.number(skip.token.0);
         let Self { now, greatest, .. } = self;
+
         let changes = format!(
             "skips={table}.skips+1, last_at={now}, \
              in_a_row=CASE WHEN {token}>{table}.token THEN 1 ELSE {table}.in_a_row+1 END, \
              token={greatest}({table}.token,{token})"
         );
+
         let row = [
             ("lock_key", self.text(skip.key.as_str())),
             ("hour_at", format!("{now}-{now}%{HOUR}")),

@@ -117,11 +117,16 @@ pub(in crate::store) trait SqlStore:
     /// renewal and the release.
     fn record_predecessor(&mut self) {
         let has_tried = std::mem::replace(&mut self.state().has_tried_predecessor, true);
-        if let Some(entry) = self.state().predecessor.clone().filter(|_| !has_tried) {
-            let insert = self.insert_entry(&entry);
-            if self.client().ask(insert).is_ok() {
-                self.state().predecessor = None;
-            }
+        if has_tried {
+            return;
+        }
+        let Some(entry) = self.state().predecessor.clone() else {
+            return;
+        };
+
+        let insert = self.insert_entry(&entry);
+        if self.client().ask(insert).is_ok() {
+            self.state().predecessor = None;
         }
     }
 
@@ -160,9 +165,11 @@ impl<S: SqlStore> Records for S {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         let is_deciding = amendment == Amendment::Decision && self.state().decision.is_pending();
-        let known = self.state().decision.take_rows().filter(|_| is_deciding);
+        let rows_at_grant = self.state().decision.take_rows();
+        let known = if is_deciding { rows_at_grant } else { None };
         let answer =
             self.for_state(is_deciding, |client| change_state(client, key, known, rule))?;
+
         match amendment {
             Amendment::Decision => self.state().decision.made(),
             Amendment::EndOfRun => self.state().run.recorded_in_schedule(),
@@ -181,14 +188,18 @@ impl<S: SqlStore> Records for S {
         if !self.state().run.take_combined_try() || !self.client().can_combine() {
             return Ok(false);
         }
+
         let grant = &entry.grant;
+        let of_key = S::Client::SQL.of_keys([&grant.key]);
         let mut packet = Packet::default();
-        let read = packet.push(S::Client::select_locks(
-            &S::Client::SQL.of_keys([&grant.key]),
-        ));
-        let needs_probe = context.is_some() && self.writes_history();
-        let probe = needs_probe.then(|| packet.push(S::CONTEXT_PROBE));
+        let read = packet.push(S::Client::select_locks(&of_key));
+        let probe = if context.is_some() && self.writes_history() {
+            Some(packet.push(S::CONTEXT_PROBE))
+        } else {
+            None
+        };
         let exchange = self.for_state(false, |client| client.exchange(&packet));
+
         let (before, now) = match exchange.answer(read).and_then(KeyRows::read) {
             Ok(Some(KeyRows { rows, now })) => (rows, now),
             Ok(None) | Err(Denied(_) | Schema(_)) => return Ok(false),
@@ -203,24 +214,27 @@ impl<S: SqlStore> Records for S {
         if !is_held || !change.can_be_chained() {
             return Ok(false);
         }
-        let context = context
-            .zip(probed)
-            .and_then(|(context, probed)| S::storable(context, probed));
+
+        let context_columns = match (context, probed) {
+            (Some(context), Some(probed)) => S::storable(context, probed),
+            _ => None,
+        };
         let last = LastRecords {
             change,
             keeps_row: rows.contains_key(&grant.slot),
-            context: context.as_deref(),
+            context: context_columns.as_deref(),
         };
+
         // The rule has recorded the run in the schedule, so the release must not.
         let was_missing = self.state().run.is_missing_from_schedule();
         self.state().run.recorded_in_schedule();
         let answer = self.release_after(Some(&last), grant, end, Some(entry));
         if let Ok(Released::Released) = answer {
-            self.state()
-                .run
-                .released_with_context_of(probed.map(|_| grant));
+            let kept_for = if probed.is_some() { Some(grant) } else { None };
+            self.state().run.released_with_context_of(kept_for);
             return Ok(true);
         }
+
         if was_missing {
             self.state().run.not_recorded_after_all();
         }
@@ -241,8 +255,10 @@ impl<S: SqlStore> Records for S {
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let sql = S::Client::SQL;
-        let deletions = retired_slots().map(|slot| sql.delete_locks(&sql.of_slot(key, slot)));
-        let results = self.client().exchange_all(&Vec::from_iter(deletions))?;
+        let deletions: Vec<_> = retired_slots()
+            .map(|slot| sql.delete_locks(&sql.of_slot(key, slot)))
+            .collect();
+        let results = self.client().exchange_all(&deletions)?;
         Ok(results.iter().any(|result| result.affected > 0))
     }
 }
@@ -326,6 +342,7 @@ impl<S: SqlStore> History for S {
             return Ok(());
         }
         self.count_skip(S::Client::SQL.count_skip(skip))?;
+
         let retention = self.state().retention;
         if let Some(keep) = age_to_trim(retention)
             && self.client().may_trim(retention)

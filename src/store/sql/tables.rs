@@ -63,16 +63,19 @@ pub(crate) trait Tables {
 
     /// Reads the latest matching entries of a span, in the order of their ends.
     fn history(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<Vec<Entry>> {
-        let select = |keys| latest(self, keys, query, span, host);
         let queries = if Self::READS_KEY_BY_KEY {
-            lanes(query).map(select).collect()
+            index_ranges(query)
+                .map(|keys| latest(self, keys, query, span, host))
+                .collect()
         } else {
-            vec![select(&query.keys)]
+            vec![latest(self, &query.keys, query, span, host)]
         };
+
         let mut entries = in_order(self.select(&queries, |row| row.entry())?);
         // A key may have been named twice.
         entries.dedup();
-        entries.drain(..entries.len().saturating_sub(query.limit as usize));
+        let excess = entries.len().saturating_sub(query.limit as usize);
+        entries.drain(..excess);
         Ok(entries)
     }
 
@@ -81,12 +84,17 @@ pub(crate) trait Tables {
     fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
         let order = if span.backwards { "DESC" } else { "ASC" };
         let share = PAGE.div_ceil(query.keys.len().max(1));
-        let edge = |keys| {
+
+        let mut edge_queries = Vec::new();
+        for keys in index_ranges(query) {
             let from = within(self, keys, query, span);
-            format!("SELECT ended_at {from} ORDER BY ended_at {order} LIMIT 1 OFFSET {share}")
-        };
-        let edges: Vec<_> = lanes(query).map(edge).collect();
-        let (page, rest) = span.split(self.select(&edges, |row| row.number("ended_at"))?);
+            edge_queries.push(format!(
+                "SELECT ended_at {from} ORDER BY ended_at {order} LIMIT 1 OFFSET {share}"
+            ));
+        }
+        let edges = self.select(&edge_queries, |row| row.number("ended_at"))?;
+
+        let (page, rest) = span.split(edges);
         let entries = self.history(query, page, host)?;
         Ok(HistoryPage { entries, rest })
     }
@@ -98,10 +106,13 @@ pub(crate) trait Tables {
             limit,
             ..Query::default()
         };
+
         let mut entries = Vec::new();
-        for keys in keys.chunks(BATCH) {
-            let select = |key| latest(self, key, &query, Span::ALL, HostMatch::Exact);
-            let queries: Vec<_> = keys.chunks(1).map(select).collect();
+        for batch in keys.chunks(BATCH) {
+            let queries: Vec<_> = batch
+                .chunks(1)
+                .map(|key| latest(self, key, &query, Span::ALL, HostMatch::Exact))
+                .collect();
             entries.extend(self.select(&queries, |row| row.entry())?);
         }
         Ok(entries)
@@ -114,19 +125,17 @@ pub(crate) trait Tables {
             past.entries.reserve_exact(1);
             past.entries.push(entry);
         }
+
         let mut incomplete = Vec::new();
         for (key, past) in &mut found {
-            let entries = || past.entries.iter();
-            // A search would read the whole history of a key that is only ever held by hand.
-            let is_job = entries().any(|entry| entry.ending != Ending::Released);
-            let may_have_more = entries().len() == per_key as usize;
-            if is_job && may_have_more && !entries().all(Entry::succeeded) {
+            if needs_search_for_successes(&past.entries, per_key) {
                 incomplete.push(key.clone());
             } else {
                 past.successes = past.entries.clone();
                 past.successes.retain(Entry::succeeded);
             }
         }
+
         for entry in in_order(self.last(&incomplete, Ends::Succeeded, per_key)?) {
             let past = found.entry(entry.grant.key.clone()).or_default();
             past.successes.push(entry);
@@ -141,8 +150,15 @@ pub(crate) trait Tables {
             let which = join(grants.iter().map(|grant| Self::SQL.of_entry(grant)), " OR ");
             // The table of an earlier version has no column for the output.
             let query = format!("SELECT * FROM {table} WHERE {which}");
-            let read = |row: &dyn Columns| Ok(Some(row.grant()?).zip(row.optional_text("output")?));
-            found.extend(self.select(&[query], read)?.into_iter().flatten());
+            let rows = self.select(&[query], |row| {
+                Ok((row.grant()?, row.optional_text("output")?))
+            })?;
+
+            for (grant, output) in rows {
+                if let Some(output) = output {
+                    found.insert(grant, output);
+                }
+            }
         }
         Ok(found)
     }
@@ -157,7 +173,8 @@ pub(crate) trait Tables {
             );
             // The table of an earlier version lacks some of the columns.
             let query = format!("SELECT * FROM {table} WHERE token IN ({tokens})");
-            found.extend(self.select(&[query], |row| Ok((row.grant()?, read_context(row)?)))?);
+            let rows = self.select(&[query], |row| Ok((row.grant()?, read_context(row)?)))?;
+            found.extend(rows);
         }
         Ok(found)
     }
@@ -173,6 +190,7 @@ pub(crate) trait Tables {
         {
             old.remove(last_success);
         }
+
         if !old.is_empty() && self.may_trim(retention) {
             let which = join(old.iter().map(|old| Self::SQL.of_entry(&old.grant)), " OR ");
             self.execute(&format!("DELETE FROM {table} WHERE {which}"))?;
@@ -188,33 +206,28 @@ pub(crate) trait Tables {
         if self.is_trimming_enabled() {
             return None;
         }
+
         let why = "it grows until 'dblock gc' deletes old entries";
         let remedy = "to let runs delete what is older than history-keep (default:\n\
                       two years), run as an administrator: dblock init --trim-history";
-        Some(if is_large {
-            Finding::warning(
-                GROWTH,
-                format!("the history has more than {LARGE} entries"),
-                why,
-                remedy,
-            )
+        if is_large {
+            let seen = format!("the history has more than {LARGE} entries");
+            Some(Finding::warning(GROWTH, seen, why, remedy))
         } else {
-            Finding::warning(
-                TRIMMING,
-                "runs do not apply history-keep to the history",
-                why,
-                remedy,
-            )
-        })
+            let seen = "runs do not apply history-keep to the history";
+            Some(Finding::warning(TRIMMING, seen, why, remedy))
+        }
     }
 
     fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
         let table = Self::SQL.table("skip");
         let mut which = Self::SQL.of_keys(keys);
-        if let Some(since) = since.map(|since| Self::SQL.ago(since)) {
+        if let Some(age) = since {
+            let since = Self::SQL.ago(age);
             // The hour has an index.
             which += &format!(" AND last_at>={since} AND hour_at>={since}-{HOUR}");
         }
+
         let query = format!(
             "SELECT * FROM {table} WHERE {which} \
              ORDER BY hour_at DESC, lock_key DESC, cause DESC LIMIT {limit}"
@@ -229,8 +242,17 @@ pub(crate) trait Tables {
     }
 }
 
-/// Returns the parts of a query that an index keeps in time order: each key, or all.
-fn lanes(query: &Query) -> impl Iterator<Item = &[Key]> {
+/// Returns whether a key's last successes have to be looked for beyond its last `entries`.
+fn needs_search_for_successes(entries: &[Entry], per_key: u32) -> bool {
+    // A search would read the whole history of a key that is only ever held by hand.
+    let is_job = entries.iter().any(|entry| entry.ending != Ending::Released);
+    let may_have_more = entries.len() == per_key as usize;
+    is_job && may_have_more && !entries.iter().all(Entry::succeeded)
+}
+
+/// Returns the parts of a query that an index keeps in time order: `[a]` and `[b]` for a query of
+/// these two keys. A query without keys has the single part `[]`, which stands for all keys.
+fn index_ranges(query: &Query) -> impl Iterator<Item = &[Key]> {
     let all = query.keys.is_empty().then_some(&query.keys[..]);
     query.keys.iter().map(slice::from_ref).chain(all)
 }
@@ -260,6 +282,7 @@ fn latest<T: Tables + ?Sized>(
     if let Some(name) = &query.host {
         from += &format!(" AND {}", T::SQL.of_host(name, host));
     }
+
     let ended = ended(query.ends);
     let limit = query.limit;
     format!("SELECT * {from} AND {ended} {LATEST_FIRST} LIMIT {limit}")
@@ -285,10 +308,15 @@ fn in_order(mut entries: Vec<Entry>) -> Vec<Entry> {
 /// Makes a page of the rows that a query with this limit has found.
 pub(crate) fn page(rows: Vec<(Row, Now)>, limit: u32) -> Page {
     let is_full = rows.len() >= limit as usize;
-    let last = if is_full { rows.last() } else { None };
-    let next = last.map(|(row, _)| (row.grant.key.clone(), row.grant.slot));
-    let holder = |(row, now): (Row, Now)| row.holder(now);
-    let rows = rows.into_iter().filter_map(holder).collect();
+    let next = match rows.last() {
+        Some((last, _)) if is_full => Some((last.grant.key.clone(), last.grant.slot)),
+        _ => None,
+    };
+
+    let rows = rows
+        .into_iter()
+        .filter_map(|(row, now)| row.holder(now))
+        .collect();
     Page { rows, next }
 }
 

@@ -40,6 +40,7 @@ pub(crate) fn incomplete(additions: &[Addition], remedy: String) -> Option<Findi
     if additions.is_empty() {
         return None;
     }
+
     let names = join(additions.iter().map(Addition::description), ", ");
     let why = if additions.iter().any(Addition::is_index) {
         "locks work, but searches are slow without their index, and missing columns are not filled"
@@ -87,7 +88,11 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
 /// Returns the finding for tables that are complete as far as the account can see. It is not a
 /// warning, because the privilege check already warns about the `unseen` tables.
 pub(crate) fn partly_checked(unseen: &[&str]) -> Option<Finding> {
+    if unseen.is_empty() {
+        return None;
+    }
+
     let names = unseen.join(", ");
     let seen = format!("cannot check {names}; the other tables are up to date");
-    (!unseen.is_empty()).then(|| Finding::fine(CHECK, seen))
+    Some(Finding::fine(CHECK, seen))
 }
