@@ -31,22 +31,30 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
     let Some(user) = user else {
         return begin + &SCHEMA.replace("`DATABASE`", &database);
     };
-    let name = user.replace('\\', "\\\\").replace('\'', "''");
-    let name = name.replace('\n', "\\n").replace('\r', "\\r");
+
+    let name = user
+        .replace('\\', "\\\\")
+        .replace('\'', "''")
+        .replace('\n', "\\n")
+        .replace('\r', "\\r");
     let escapes = if name.contains('\\') {
         "SET SESSION sql_mode=REPLACE(@@sql_mode,'NO_BACKSLASH_ESCAPES','');\n"
     } else {
         ""
     };
     let account = format!("'{name}'@'{host}'");
+
     let template = SCHEMA
         .replace(". Replace the names.", ".")
         .replace("-- CREATE USER", &format!("{escapes}CREATE USER"))
         .replace("-- GRANT", "GRANT");
     // Substitute the names separately, because each may contain the other's placeholder.
-    let parts = template.split("'USER'@'HOST'");
-    let granted =
-        Vec::from_iter(parts.map(|part| part.replace("`DATABASE`", &database))).join(&account);
+    let granted = template
+        .split("'USER'@'HOST'")
+        .map(|part| part.replace("`DATABASE`", &database))
+        .collect::<Vec<_>>()
+        .join(&account);
+
     let login = format!(
         "\n-- If the account is new, set its password:\n\
          -- ALTER USER {account} IDENTIFIED BY 'PASSWORD' ACCOUNT UNLOCK;\n"
@@ -73,8 +81,10 @@ const SHORT_LOCK_TIMEOUT: &str = "SET SESSION lock_wait_timeout=1";
 const VERSION: u32 = 1;
 
 static TABLES: LazyLock<Vec<TableSchema>> = LazyLock::new(|| {
-    let parse = |statement: &String| TableSchema::parse(statement);
-    statements(SCHEMA).iter().filter_map(parse).collect()
+    statements(SCHEMA)
+        .iter()
+        .filter_map(|statement| TableSchema::parse(statement))
+        .collect()
 });
 
 /// The definition of a table, from `schema.sql` or as a server shows it.
@@ -108,6 +118,11 @@ const KEYS: [&str; 6] = [
     "PERIOD",
 ];
 
+/// Removes the quotes and spaces from a name, or from the definition of a key.
+fn bare(text: &str) -> String {
+    text.replace(['`', ' '], "")
+}
+
 impl TableSchema {
     /// Parses a statement that creates a table, with a column or a key on each line.
     fn parse(create: &str) -> Option<Self> {
@@ -115,11 +130,13 @@ impl TableSchema {
         let rest = rest.strip_prefix("IF NOT EXISTS ").unwrap_or(rest);
         let (name, rest) = rest.split_once(" (\n")?;
         // A comment may contain anything.
-        let (lines, options) = rest.rsplit_once("\n)")?;
-        let lines = lines.lines().map(|line| line.trim().trim_end_matches(','));
-        let is_key = |line: &&str| KEYS.iter().any(|word| line.starts_with(word));
-        let (keys, columns): (Vec<&str>, Vec<&str>) = lines.partition(is_key);
-        let bare = |line: &str| line.replace(['`', ' '], "");
+        let (body, options) = rest.rsplit_once("\n)")?;
+
+        let (keys, columns): (Vec<&str>, Vec<&str>) = body
+            .lines()
+            .map(|line| line.trim().trim_end_matches(','))
+            .partition(|line| KEYS.iter().any(|word| line.starts_with(word)));
+
         Some(Self {
             name: bare(name),
             columns: columns.into_iter().filter_map(Column::parse).collect(),
@@ -128,15 +145,23 @@ impl TableSchema {
         })
     }
 
+    /// Parses the result of `SHOW CREATE TABLE`.
+    fn from_shown(shown: &StatementResult) -> Option<Self> {
+        let create: String = shown.cell(1)?;
+        Self::parse(&create)
+    }
+
     fn column(&self, name: &str) -> Option<&Column> {
-        let mut columns = self.columns.iter();
-        columns.find(|column| column.name.eq_ignore_ascii_case(name))
+        self.columns
+            .iter()
+            .find(|column| column.name.eq_ignore_ascii_case(name))
     }
 
     /// Returns the columns that `table` lacks.
     fn lacking<'a>(&'a self, table: &TableSchema) -> impl Iterator<Item = &'a Column> {
-        let columns = self.columns.iter();
-        columns.filter(|column| table.column(&column.name).is_none())
+        self.columns
+            .iter()
+            .filter(|column| table.column(&column.name).is_none())
     }
 
     /// Returns the text after a word of the options.
@@ -168,8 +193,7 @@ impl Column {
 
     /// Returns the type without its length.
     fn kind(&self) -> &str {
-        let kind = self.capitals.split([' ', '(']).next();
-        kind.unwrap_or_default()
+        self.capitals.split([' ', '(']).next().unwrap_or_default()
     }
 
     /// Returns the length of a text, in characters.
@@ -180,8 +204,10 @@ impl Column {
     /// Returns the collation. A server shows it only if it differs from that of the table,
     /// or from the character set's default, which does not compare bytewise.
     fn collation<'a>(&'a self, table: &'a TableSchema) -> &'a str {
-        let own = self.after("COLLATE ").or(self.after("CHARACTER SET "));
-        own.or(table.option("COLLATE=")).unwrap_or_default()
+        self.after("COLLATE ")
+            .or(self.after("CHARACTER SET "))
+            .or(table.option("COLLATE="))
+            .unwrap_or_default()
     }
 
     fn has(&self, words: &str) -> bool {
@@ -199,7 +225,7 @@ impl Column {
 
     /// Returns whether an INSERT may omit it.
     fn can_be_left_out(&self) -> bool {
-        self.is_nullable() || ["DEFAULT", " AS "].iter().any(|word| self.has(word))
+        self.is_nullable() || self.has("DEFAULT") || self.has(" AS ")
     }
 }
 
@@ -222,10 +248,13 @@ impl Missing {
 
     /// Returns advice about the missing columns, if there are any.
     pub(super) fn advice(&self) -> Option<String> {
-        (!self.is_empty()).then(|| {
-            let names = self.0.join(", ");
-            format!("the tables are from an earlier version and lack {names}: run 'dblock init'")
-        })
+        if self.is_empty() {
+            return None;
+        }
+        let names = self.0.join(", ");
+        Some(format!(
+            "the tables are from an earlier version and lack {names}: run 'dblock init'"
+        ))
     }
 }
 
@@ -248,15 +277,12 @@ pub(super) fn describe(packet: &mut Packet) -> Described {
 /// Reads the definition of a table, with its token counter, if the account can see one.
 fn show(client: &mut ReconnectingClient, table: &str) -> Result<Option<TableSchema>> {
     let shown = client.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
-    Ok(shown.and_then(|shown| TableSchema::parse(&shown.cell::<String>(1)?)))
+    Ok(shown.as_ref().and_then(TableSchema::from_shown))
 }
 
 /// Returns whether the result of `SHOW CREATE TABLE` has a column.
 pub(super) fn has_column(shown: &StatementResult, name: &str) -> bool {
-    let table = shown
-        .cell::<String>(1)
-        .and_then(|text| TableSchema::parse(&text));
-    table.is_some_and(|table| table.column(name).is_some())
+    TableSchema::from_shown(shown).is_some_and(|table| table.column(name).is_some())
 }
 
 /// Judges the results of [`describe`], and returns the columns that the lock table
@@ -267,17 +293,20 @@ pub(super) fn judge(
 ) -> Option<Result<Missing>> {
     let version = exchange.get(version)?;
     let shown = exchange.get(shown)?;
-    let found = check_version(version.cell(0)).and_then(|()| {
-        let table = shown
-            .cell::<String>(1)
-            .and_then(|text| TableSchema::parse(&text));
-        let table = table.ok_or("dblock_lock is not a table")?;
-        check_table(&TABLES[0], &table)?;
-        Ok(missing(&TABLES[0], &table))
-    });
-    Some(found.map_err(|fault| {
+
+    let verdict = check_lock_table(version, shown).map_err(|fault| {
         StoreError::Schema(format!("{fault}; compare with 'dblock init --print-sql'"))
-    }))
+    });
+    Some(verdict)
+}
+
+fn check_lock_table(version: &StatementResult, shown: &StatementResult) -> Result<Missing, String> {
+    check_version(version.cell(0))?;
+
+    let table = TableSchema::from_shown(shown).ok_or("dblock_lock is not a table")?;
+    let want = &TABLES[0];
+    check_table(want, &table)?;
+    Ok(missing(want, &table))
 }
 
 /// Returns the columns that a table of an earlier version lacks, and that dblock can do
@@ -312,6 +341,7 @@ fn compare(client: &mut ReconnectingClient) -> Result<Comparison> {
             found.unseen.push(&want.name);
             continue;
         };
+
         for column in want.lacking(&table) {
             found.suffices &= column.is_optional();
             if column.can_be_left_out() {
@@ -335,9 +365,14 @@ pub(super) fn pending_upgrade(client: &mut ReconnectingClient) -> Result<Option<
     if found.additions.is_empty() {
         return Ok(sql::partly_checked(&found.unseen));
     }
+
     let database: Option<String> = client.ask("SELECT DATABASE()")?.cell(0);
-    let mut preamble = Vec::from_iter(database.map(|name| format!("USE {}", identifier(&name))));
+    let mut preamble = Vec::new();
+    if let Some(name) = database {
+        preamble.push(format!("USE {}", identifier(&name)));
+    }
     preamble.push(SHORT_LOCK_TIMEOUT.to_owned());
+
     let remedy = sql::for_administrator(&preamble, &found.additions);
     Ok(sql::incomplete(&found.additions, remedy))
 }
@@ -351,6 +386,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         suffices,
     } = compare(client)?;
     let all_exist = unseen.is_empty();
+
     let mut steps = statements(SCHEMA);
     let mut changed = Initialized::Created;
     if !additions.is_empty() {
@@ -358,13 +394,15 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         steps.extend(additions.iter().map(|addition| addition.statement.clone()));
         changed = Initialized::Upgraded;
     }
+
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
     let state = match inspect(client) {
         Ok(_) if all_exist && additions.is_empty() => Initialized::Unchanged,
         Ok(_) if all_exist && suffices => match client.exchange_all(&steps) {
+            Ok(_) => changed,
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
-            created => created.map(|_| changed)?,
+            Err(other) => return Err(other),
         },
         Ok(_) | Err(StoreError::Schema(_)) => {
             client.exchange_all(&steps)?;
@@ -373,6 +411,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         }
         Err(other) => return Err(other),
     };
+
     match check_tokens(client) {
         Ok(()) => Ok(state),
         Err(StoreError::Schema(_)) => {
@@ -391,7 +430,11 @@ pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Missing> {
     let mut packet = Packet::default();
     let described = describe(&mut packet);
     let exchange = client.exchange(&packet);
-    let mut found = judge(&exchange, described).unwrap_or_else(|| Err(exchange.failure()))?;
+    let mut found = match judge(&exchange, described) {
+        Some(verdict) => verdict?,
+        None => return Err(exchange.failure()),
+    };
+
     let history = TABLES.iter().find(|table| table.name == HISTORY);
     if let (Some(want), Some(table)) = (history, show(client, HISTORY)?) {
         found.0.extend(missing(want, &table).0);
@@ -402,10 +445,13 @@ pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Missing> {
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
 pub(super) fn check_tokens(client: &mut ReconnectingClient) -> Result<()> {
-    let next = show(client, LOCKS)?.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
-    if next.unwrap_or(0) < LAST_TOKEN {
+    let next_token = show(client, LOCKS)?
+        .and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok())
+        .unwrap_or(0);
+    if next_token < LAST_TOKEN {
         return Ok(());
     }
+
     Err(StoreError::Schema(
         "the table dblock_lock has run out of tokens, because somebody inserted a row with the \
          largest one: delete that row if it still exists, and run 'dblock init'"
@@ -439,6 +485,7 @@ fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
             "the table dblock_lock uses the engine '{engine}', but locks need InnoDB"
         ));
     }
+
     for column in &want.columns {
         let name = &column.name;
         match table.column(name) {
@@ -453,6 +500,7 @@ fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
             None => return Err(format!("the table dblock_lock has no column {name}")),
         }
     }
+
     if let Some(extra) = table.lacking(want).find(|column| !column.can_be_left_out()) {
         return Err(format!(
             "the column dblock_lock.{} does not belong to dblock and needs a default value",
@@ -464,9 +512,16 @@ fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
 
 fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), String> {
     let shown = &found.definition;
-    let must = if found.kind() != want.kind() || found.has("UNSIGNED") != want.has("UNSIGNED") {
-        let unsigned = want.has("UNSIGNED").then_some(" unsigned");
-        format!("be {}{}", want.kind(), unsigned.unwrap_or_default()).to_ascii_lowercase()
+    let has_other_type =
+        found.kind() != want.kind() || found.has("UNSIGNED") != want.has("UNSIGNED");
+
+    let must = if has_other_type {
+        let unsigned = if want.has("UNSIGNED") {
+            " unsigned"
+        } else {
+            ""
+        };
+        format!("be {}{unsigned}", want.kind()).to_ascii_lowercase()
     } else if let Some(width) = want.width()
         && found.width().is_some_and(|found| found < width)
     {
@@ -483,6 +538,7 @@ fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<()
     } else {
         return Ok(());
     };
+
     let name = &want.name;
     Err(format!(
         "the column dblock_lock.{name} is '{shown}' and must {must}"
@@ -492,21 +548,24 @@ fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<()
 /// The primary key must be exactly (lock_key, slot), without any other unique key:
 /// otherwise a grant could fail because of the row of another lock.
 fn check_key(keys: &[String]) -> Result<(), String> {
-    let is_primary = |key: &String| key.starts_with("PRIMARYKEY(lock_key,slot)");
-    if !keys.iter().any(is_primary) {
+    let has_primary_key = keys
+        .iter()
+        .any(|key| key.starts_with("PRIMARYKEY(lock_key,slot)"));
+    if !has_primary_key {
         return Err(
             "the primary key of the table dblock_lock must be (lock_key, slot), or locks do not \
              exclude"
                 .to_owned(),
         );
     }
-    let unique = keys.iter().find_map(|key| key.strip_prefix("UNIQUEKEY"));
-    unique.map_or(Ok(()), |key| {
-        Err(format!(
+
+    if let Some(key) = keys.iter().find_map(|key| key.strip_prefix("UNIQUEKEY")) {
+        return Err(format!(
             "the table dblock_lock has the unique key {key}, but must have none besides the primary \
              key"
-        ))
-    })
+        ));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -30,11 +30,16 @@ pub(super) fn record_with(entry: &Entry, context: Option<&[Assignment]>) -> Stri
 
 /// Selects keys by jumping from one to the next in the index. DISTINCT would read every entry.
 pub(super) fn keys(after: Option<&Key>, limit: u32) -> String {
-    let next = |key: &str| format!("SELECT min(lock_key) FROM {HISTORY} WHERE lock_key>{key}");
+    let first = next_key(&SQL.text(after.map_or("", Key::as_str)));
+    let next = next_key("name");
     format!(
-        "WITH RECURSIVE known(name) AS ({} UNION ALL SELECT ({}) FROM known WHERE name IS NOT NULL) \
-         SELECT name AS lock_key FROM known WHERE name IS NOT NULL LIMIT {limit}",
-        next(&SQL.text(after.map_or("", Key::as_str))),
-        next("name")
+        "WITH RECURSIVE known(name) AS \
+         ({first} UNION ALL SELECT ({next}) FROM known WHERE name IS NOT NULL) \
+         SELECT name AS lock_key FROM known WHERE name IS NOT NULL LIMIT {limit}"
     )
+}
+
+/// Selects the key that follows `after`, which is a literal or a column.
+fn next_key(after: &str) -> String {
+    format!("SELECT min(lock_key) FROM {HISTORY} WHERE lock_key>{after}")
 }

@@ -9,8 +9,7 @@ use super::client::ReconnectingClient;
 use super::database::user;
 use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMED, identifier};
 use crate::store::sql::{
-    self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow, join,
-    statements,
+    self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow, statements,
 };
 use crate::store::{Finding, Initialized, StoreError};
 
@@ -38,25 +37,15 @@ static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| statements(SCHEMA));
 /// Returns a script for psql that creates the database, the tables, and the account of `user`
 /// with its rights. A new account has no password, because that does not belong in a script.
 pub(super) fn script(database: &str, user: Option<&str>) -> String {
-    let create = |statement: String, catalog: &str, name: &str| {
-        let statement = SQL.text(&statement);
-        let name = SQL.text(name);
-        format!("SELECT {statement}\n  WHERE NOT EXISTS (SELECT FROM {catalog}={name}) \\gexec")
-    };
     let name = identifier(database);
-    let new = format!("CREATE DATABASE {name} ENCODING UTF8 TEMPLATE template0");
-    let new = create(new, "pg_database WHERE datname", database);
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    // psql has its own syntax for arguments, and takes a name with `=` for a list of settings.
-    let connect = if database.bytes().all(is_plain) {
-        format!("\\connect {name}")
-    } else {
-        let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
-        let target = SQL.text(&format!("dbname='{escaped}'"));
-        format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
-    };
+    let create_database = unless_exists(
+        &format!("CREATE DATABASE {name} ENCODING UTF8 TEMPLATE template0"),
+        "pg_database WHERE datname",
+        database,
+    );
+    let connect = connect_command(database);
     let begin = format!(
-        "\\set ON_ERROR_STOP on\n{new}\n{connect}\n\
+        "\\set ON_ERROR_STOP on\n{create_database}\n{connect}\n\
          SELECT to_regclass('dblock.history') IS NULL AS is_new \\gset\n\n"
     );
     let trim = format!(
@@ -64,19 +53,47 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
          `dblock init --trim-history`.\n\\if :is_new\n{};\n\\endif\n",
         enable_trimming()
     );
+
     let parts = SCHEMA.split_once("-- CREATE ROLE \"USER\" LOGIN;");
-    let Some((user, (tables, rights))) = user.zip(parts) else {
+    let (Some(user), Some((tables, rights))) = (user, parts) else {
         return begin + SCHEMA + &trim;
     };
+
     let role = identifier(user);
-    let new_role = format!("CREATE ROLE {role} LOGIN");
+    let create_role = unless_exists(
+        &format!("CREATE ROLE {role} LOGIN"),
+        "pg_roles WHERE rolname",
+        user,
+    );
+    let grants = rights.replace("-- ", "").replace("\"USER\"", &role);
+    let printable_role = role.replace(char::is_control, "?");
     format!(
-        "{begin}{tables}{}\nGRANT CONNECT ON DATABASE {name} TO {role};{}{trim}\n\
-         -- If the account is new and needs a password, set it in psql:\n-- \\password {}\n",
-        create(new_role, "pg_roles WHERE rolname", user),
-        rights.replace("-- ", "").replace("\"USER\"", &role),
-        role.replace(char::is_control, "?"),
+        "{begin}{tables}{create_role}\nGRANT CONNECT ON DATABASE {name} TO {role};{grants}{trim}\n\
+         -- If the account is new and needs a password, set it in psql:\n\
+         -- \\password {printable_role}\n"
     )
+}
+
+/// Makes psql execute `statement` unless a catalog has `name`. `catalog` includes the column to
+/// compare, as in `pg_roles WHERE rolname`.
+fn unless_exists(statement: &str, catalog: &str, name: &str) -> String {
+    let statement = SQL.text(statement);
+    let name = SQL.text(name);
+    format!("SELECT {statement}\n  WHERE NOT EXISTS (SELECT FROM {catalog}={name}) \\gexec")
+}
+
+fn connect_command(database: &str) -> String {
+    let is_plain = database
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    if is_plain {
+        return format!("\\connect {}", identifier(database));
+    }
+
+    // psql has its own syntax for arguments, and takes a name with `=` for a list of settings.
+    let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
+    let target = SQL.text(&format!("dbname='{escaped}'"));
+    format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
 }
 
 /// A column of `schema.sql`.
@@ -89,14 +106,23 @@ struct Column {
 impl Column {
     fn all() -> impl Iterator<Item = Self> {
         STATEMENTS.iter().flat_map(|statement| {
-            statement.lines().filter_map(|line| {
-                let (name, rest) = line.strip_prefix("  ")?.split_once(' ')?;
-                name.starts_with(char::is_lowercase).then(|| Self {
-                    table: created_by(statement),
-                    name,
-                    definition: rest.trim().trim_end_matches(','),
-                })
-            })
+            statement
+                .lines()
+                .filter_map(|line| Self::parse(statement, line))
+        })
+    }
+
+    /// Parses a line of `statement`. Returns `None` if it defines no column, like `PRIMARY KEY`.
+    fn parse(statement: &'static str, line: &'static str) -> Option<Self> {
+        let (name, rest) = line.strip_prefix("  ")?.split_once(' ')?;
+        if !name.starts_with(char::is_lowercase) {
+            return None;
+        }
+
+        Some(Self {
+            table: created_by(statement),
+            name,
+            definition: rest.trim().trim_end_matches(','),
         })
     }
 
@@ -108,11 +134,23 @@ impl Column {
         self.is_nullable() || self.definition.contains("DEFAULT")
     }
 
+    fn addition(&self) -> Addition {
+        let table = SQL.table(self.table);
+        let name = self.name;
+        let definition = self.definition;
+        Addition {
+            name: format!("{table}.{name}"),
+            statement: format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}"),
+        }
+    }
+
     /// Returns what is wrong with the column that the server has.
     fn fault(&self, found: &TextRow) -> Option<String> {
         let kind = self.definition.split(' ').next()?;
         // The server may have quote_all_identifiers.
-        let must = if found.get("type").map(|name| name.trim_matches('"')) != Some(kind) {
+        let found_kind = found.get("type").map(|name| name.trim_matches('"'));
+
+        let must = if found_kind != Some(kind) {
             &format!("be {kind}")
         } else if self.definition.contains("COLLATE") && !is(found, "is_bytewise") {
             "have the collation \"C\""
@@ -160,22 +198,27 @@ pub(super) fn describe() -> [String; 3] {
 
 /// Fails if the lock table does not guarantee mutual exclusion, or would refuse a lease.
 pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
-    let refuse = |text| Err(StoreError::Schema(text));
     let Some(table) = table.rows.first() else {
-        return refuse(format!(
+        return Err(StoreError::Schema(format!(
             "the table {LOCKS} does not exist: run 'dblock init'"
-        ));
+        )));
     };
+
     let comment = table.get("comment").unwrap_or_default();
     if let Some(Ok(version @ 2..)) = comment.strip_prefix(VERSION).map(str::parse::<u32>) {
-        return refuse(format!(
+        return Err(StoreError::Schema(format!(
             "the tables have schema version {version}, and this dblock supports versions up to 1: \
              install a newer dblock"
-        ));
+        )));
     }
-    let fault = table_fault(table).or_else(|| column_fault(&columns.rows));
-    match fault.or_else(|| key_fault(&keys.rows, &columns.rows)) {
-        Some(fault) => refuse(format!("{fault}; compare with 'dblock init --print-sql'")),
+
+    let fault = table_fault(table)
+        .or_else(|| column_fault(&columns.rows))
+        .or_else(|| key_fault(&keys.rows, &columns.rows));
+    match fault {
+        Some(fault) => Err(StoreError::Schema(format!(
+            "{fault}; compare with 'dblock init --print-sql'"
+        ))),
         None => Ok(()),
     }
 }
@@ -196,49 +239,75 @@ fn column_fault(found: &[TextRow]) -> Option<String> {
     let wanted: Vec<_> = Column::all()
         .filter(|column| column.table == "lock")
         .collect();
-    let of_wanted = |want: &Column| {
-        let name = want.name;
-        match found.iter().find(|row| row.get("attname") == Some(name)) {
-            Some(found) => want.fault(found),
-            None if want.can_be_added() => Some(format!(
-                "the table {LOCKS} lacks the column {name}: run 'dblock init'"
-            )),
-            None => Some(format!("the table {LOCKS} has no column {name}")),
-        }
-    };
-    let of_other = |found: &TextRow| {
-        let name = found.get("attname")?;
-        let has_default = is(found, "atthasdef") || found.get("attidentity") != Some("");
-        let is_needed = is(found, "attnotnull") && !has_default;
-        (is_needed && wanted.iter().all(|want| want.name != name)).then(|| {
-            format!("the column {LOCKS}.{name} does not belong to dblock and needs a default value")
+
+    wanted
+        .iter()
+        .find_map(|want| wanted_column_fault(want, found))
+        .or_else(|| {
+            found
+                .iter()
+                .find_map(|row| foreign_column_fault(row, &wanted))
         })
-    };
-    let fault = wanted.iter().find_map(of_wanted);
-    fault.or_else(|| found.iter().find_map(of_other))
+}
+
+fn wanted_column_fault(want: &Column, found: &[TextRow]) -> Option<String> {
+    let name = want.name;
+    match found.iter().find(|row| row.get("attname") == Some(name)) {
+        Some(found) => want.fault(found),
+        None if want.can_be_added() => Some(format!(
+            "the table {LOCKS} lacks the column {name}: run 'dblock init'"
+        )),
+        None => Some(format!("the table {LOCKS} has no column {name}")),
+    }
+}
+
+/// Reports a column that is not dblock's, if an INSERT cannot leave it out.
+fn foreign_column_fault(found: &TextRow, wanted: &[Column]) -> Option<String> {
+    let name = found.get("attname")?;
+    let has_default = is(found, "atthasdef") || found.get("attidentity") != Some("");
+    let needs_value = is(found, "attnotnull") && !has_default;
+    if !needs_value || wanted.iter().any(|want| want.name == name) {
+        return None;
+    }
+
+    Some(format!(
+        "the column {LOCKS}.{name} does not belong to dblock and needs a default value"
+    ))
 }
 
 /// Tolerates an invalid copy of a key, which REINDEX CONCURRENTLY has while it runs.
 fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
-    let name = |number: &str| {
-        let column = columns.iter().find(|row| row.get("attnum") == Some(number));
-        let name = column.and_then(|row| row.get("attname"));
-        name.unwrap_or("an expression").to_owned()
-    };
-    let names = |key: &TextRow| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
     for (key, otherwise) in KEYS {
-        let mut sound = found.iter().filter(|index| is(index, "is_sound"));
-        if !sound.any(|index| names(index) == key) {
+        let has_key = found
+            .iter()
+            .any(|index| is(index, "is_sound") && indexed_columns(index, columns) == key);
+        if !has_key {
             return Some(format!(
                 "the table {LOCKS} needs a valid unique key ({key}), or {otherwise}"
             ));
         }
     }
-    let is_other = |found: &String| KEYS.iter().all(|(key, _)| key != found);
-    let other = found.iter().map(names).find(is_other)?;
+
+    let other = found
+        .iter()
+        .map(|index| indexed_columns(index, columns))
+        .find(|names| KEYS.iter().all(|(key, _)| key != names))?;
     Some(format!(
         "the table {LOCKS} must not have the unique key ({other})"
     ))
+}
+
+/// Returns the columns of an index as [`KEYS`] has them, such as `lock_key, slot`.
+fn indexed_columns(index: &TextRow, columns: &[TextRow]) -> String {
+    let mut names = Vec::new();
+    for number in index.get("indkey").unwrap_or("").split(' ') {
+        let name = columns
+            .iter()
+            .find(|row| row.get("attnum") == Some(number))
+            .and_then(|row| row.get("attname"));
+        names.push(name.unwrap_or("an expression"));
+    }
+    names.join(", ")
 }
 
 /// Judges the lock table.
@@ -259,35 +328,48 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
          LEFT JOIN pg_class AS c ON relnamespace=n.oid LEFT JOIN pg_attribute ON attrelid=c.oid \
          WHERE nspname='dblock'",
     )?;
-    let parts = |name: &'static str| {
-        let rows = found.rows.iter();
-        rows.filter(move |row| [row.get("nspname"), row.get("relname")].contains(&Some(name)))
-    };
-    let exists = |name| parts(name).next().is_some();
-    let has =
-        |column: &Column| parts(column.table).any(|row| row.get("attname") == Some(column.name));
-    let objects = STATEMENTS
-        .iter()
-        .filter(|&statement| !exists(created_by(statement)));
-    let columns = Column::all()
-        .filter(|column| column.can_be_added() && exists(column.table) && !has(column));
-    let add = |column: Column| {
-        let table = SQL.table(column.table);
-        let name = column.name;
-        let definition = column.definition;
-        Addition {
-            name: format!("{table}.{name}"),
-            statement: format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}"),
+    let catalog = Catalog(found.rows);
+
+    let mut objects = Vec::new();
+    for statement in STATEMENTS.iter() {
+        let name = created_by(statement);
+        if !catalog.has_object(name) {
+            objects.push(Addition {
+                name: SQL.table(name),
+                statement: statement.clone(),
+            });
         }
-    };
-    let create = |statement: &String| Addition {
-        name: SQL.table(created_by(statement)),
-        statement: statement.clone(),
-    };
-    Ok(Missing {
-        objects: objects.map(create).collect(),
-        columns: columns.map(add).collect(),
-    })
+    }
+
+    let mut columns = Vec::new();
+    for column in Column::all().filter(Column::can_be_added) {
+        if catalog.has_object(column.table) && !catalog.has_column(&column) {
+            columns.push(column.addition());
+        }
+    }
+
+    Ok(Missing { objects, columns })
+}
+
+/// What the server has of the schema `dblock`: a row for each column of each object in it.
+struct Catalog(Vec<TextRow>);
+
+impl Catalog {
+    fn has_object(&self, name: &str) -> bool {
+        self.rows_of(name).next().is_some()
+    }
+
+    fn has_column(&self, column: &Column) -> bool {
+        self.rows_of(column.table)
+            .any(|row| row.get("attname") == Some(column.name))
+    }
+
+    /// Returns the rows of an object such as a table or an index, or of the schema itself.
+    fn rows_of(&self, name: &str) -> impl Iterator<Item = &TextRow> {
+        self.0
+            .iter()
+            .filter(move |row| row.get("nspname") == Some(name) || row.get("relname") == Some(name))
+    }
 }
 
 /// Selects the names of the history's columns.
@@ -312,10 +394,10 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         mut objects,
         columns,
     } = missing(client)?;
-    if objects
+    let is_history_new = objects
         .iter()
-        .any(|object| object.name == SQL.table("history"))
-    {
+        .any(|object| object.name == SQL.table("history"));
+    if is_history_new {
         objects.push(Addition {
             name: String::new(),
             statement: enable_trimming(),
@@ -334,6 +416,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         (_, 0) => Initialized::Created,
         _ => Initialized::Upgraded,
     };
+
     // One transaction per column, to avoid holding one table's lock while waiting for another's.
     for steps in columns.chunks(1).chain(objects.chunks(usize::MAX)) {
         let mut packet = Packet::default();
@@ -346,7 +429,9 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
         // An event trigger may name its own tables without a schema.
         packet.push("SET LOCAL search_path TO DEFAULT");
         packet.extend(steps.iter().map(|step| step.statement.clone()));
+
         match client.exchange(&packet).answer(exclusion) {
+            Ok(_) => {}
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) if suffices => {
                 state = Initialized::Unchanged;
             }
@@ -358,10 +443,12 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
                      for: CREATE SCHEMA dblock AUTHORIZATION {owner}"
                 )));
             }
-            answer => answer.map(drop)?,
+            Err(other) => return Err(other),
         }
     }
-    check(client).map(|()| state)
+
+    check(client)?;
+    Ok(state)
 }
 
 #[cfg(test)]

@@ -49,22 +49,29 @@ impl Tables for Transaction<'_> {
     }
 
     fn last(&mut self, keys: &[Key], ends: Ends, limit: u32) -> Result<Vec<Entry>> {
-        let mut found = Vec::new();
         let ended = ended(ends);
         // Without the index, each search may read the whole history.
-        for keys in keys.chunks(if self.file.is_indexed { 1 } else { 1000 }) {
+        let keys_per_search = if self.file.is_indexed { 1 } else { 1000 };
+
+        let mut found = Vec::new();
+        for keys in keys.chunks(keys_per_search) {
             let from = match keys {
                 [_] => self.search(keys, ends, "lock_key=:key"),
                 _ => self.search(keys, ends, &SQL.of_keys(keys)),
             };
             let query = format!("SELECT * {from} AND ended_at>=0 AND {ended} {LATEST_FIRST}");
+
             let mut counts: HashMap<Key, u32> = HashMap::new();
             let most = keys.len() * limit as usize;
-            found.extend(self.scan(&query, keys[0].as_str(), most, |row| {
+            let entries = self.scan(&query, keys[0].as_str(), most, |row| {
                 let count = counts.entry(row.key()?).or_default();
                 *count += 1;
-                (*count <= limit).then(|| row.entry()).transpose()
-            })?);
+                if *count > limit {
+                    return Ok(None);
+                }
+                row.entry().map(Some)
+            })?;
+            found.extend(entries);
         }
         Ok(found)
     }
@@ -84,20 +91,25 @@ impl Transaction<'_> {
     }
 
     pub(super) fn has_room_for_entry(&mut self) -> Result<bool> {
-        let empty = || empty_pages(&self.file.connection).map_err(|error| fault(self.path, &error));
-        Ok(self.file.log.has_room(SPARE) || empty()? > 1)
+        if self.file.log.has_room(SPARE) {
+            return Ok(true);
+        }
+        let empty = empty_pages(&self.file.connection).map_err(|error| fault(self.path, &error))?;
+        Ok(empty > 1)
     }
 
     /// Records a release, and deletes a few entries of its key that are too old.
     /// An unreadable entry must not keep the key closed.
     pub(super) fn record_release(&mut self, entry: &Entry, retention: Retention) -> Result<()> {
         self.record(entry)?;
+
         if !self.file.is_indexed {
             return Ok(());
         }
         let Some(keep) = retention.limit() else {
             return Ok(());
         };
+
         // Probe first: most releases find nothing, and `SELECT 1` compiles faster than `SELECT *`.
         let key = entry.grant.key.as_str();
         // This generated key has no character that needs escaping in SQL.
@@ -110,6 +122,7 @@ impl Transaction<'_> {
         if self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty() {
             return Ok(());
         }
+
         let mut old = Vec::new();
         for oldest in SQL.oldest(&entry.grant.key, keep) {
             old.extend(self.scan(&oldest, "", TRIM, |row| Ok(row.entry().ok()))?);
@@ -122,6 +135,7 @@ impl Transaction<'_> {
         let query = "SELECT DISTINCT lock_key FROM dblock_history WHERE lock_key>:key ORDER BY 1";
         // With the index, one query per key skips that key's entries. A single scan reads them all.
         let step = if self.file.is_indexed { 1 } else { limit };
+
         let mut keys = Vec::new();
         while keys.len() < limit {
             let after = keys.last().or(after).map_or("", Key::as_str);

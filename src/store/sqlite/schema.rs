@@ -22,6 +22,20 @@ struct Definition {
     rest: &'static str,
 }
 
+impl Definition {
+    fn create_statement(&self) -> String {
+        let Self {
+            name,
+            columns,
+            rest,
+        } = self;
+        let definitions = columns
+            .iter()
+            .map(|(column, kind)| format!("{column} {kind}"));
+        format!("CREATE TABLE {name} ({}{rest}", join(definitions, ", "))
+    }
+}
+
 const TABLES: [Definition; 7] = [LOCK, SCHEDULE_COPY, WAITER, HISTORY, SKIP, COUNTER, BOOT];
 
 /// Earlier versions rely on this order, so new columns come last.
@@ -188,15 +202,17 @@ pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Optio
     if let Some(finding) = sql::incomplete(&missing(connection, &TABLES)?, remedy) {
         return Ok(Some(finding));
     }
-    Ok((!is_indexed(connection)?).then(|| {
-        Finding::warning(
-            "history",
-            "the history has no index by key",
-            "'dblock status' is slow, and runs delete no old history",
-            "run 'dblock init' while no job runs, as a user who may write to the file: it locks \
-             the file for some seconds",
-        )
-    }))
+    if is_indexed(connection)? {
+        return Ok(None);
+    }
+
+    Ok(Some(Finding::warning(
+        "history",
+        "the history has no index by key",
+        "'dblock status' is slow, and runs delete no old history",
+        "run 'dblock init' while no job runs, as a user who may write to the file: it locks \
+         the file for some seconds",
+    )))
 }
 
 /// Returns whether to trust a schedule that only [`SCHEDULE_COPY`] has. The copy may be stale once
@@ -218,13 +234,15 @@ pub(super) fn refusal(connection: &Connection, complete: bool) -> rusqlite::Resu
     if !complete && connection.query_row(is_foreign, [], |row| row.get(0))? {
         return Ok(Some("belongs to another program".to_owned()));
     }
+
     let version = version(connection)?;
-    Ok((version > VERSION).then(|| {
-        format!(
+    if version > VERSION {
+        return Ok(Some(format!(
             "has schema version {version}, and this dblock supports versions up to {VERSION}: \
              install a newer dblock"
-        )
-    }))
+        )));
+    }
+    Ok(None)
 }
 
 /// Creates the tables and columns that a file lacks, and returns whether there were
@@ -234,17 +252,22 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     // Only a query makes SQLite notice that its copy of the schema is out of date.
     transaction.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))?;
+
     let is_new = !transaction.table_exists(None, "dblock_lock")?;
-    let additions = missing(&transaction, &TABLES)?.into_iter();
-    let mut steps = Vec::from_iter(additions.map(|addition| addition.statement));
+    let mut steps: Vec<_> = missing(&transaction, &TABLES)?
+        .into_iter()
+        .map(|addition| addition.statement)
+        .collect();
     if !transaction.table_exists(None, HISTORY.name)? {
         steps.push(ENABLE_TRIMMING.to_owned());
     }
+
     transaction.execute_batch(&steps.join(";"))?;
     if version(&transaction)? == 0 {
         transaction.pragma_update(None, "user_version", VERSION)?;
     }
     transaction.commit()?;
+
     Ok(if steps.is_empty() {
         Initialized::Unchanged
     } else if is_new {
@@ -260,16 +283,15 @@ fn missing(connection: &Connection, tables: &[Definition]) -> rusqlite::Result<V
     let mut steps = Vec::new();
     for table in tables {
         let name = table.name;
-        let columns = table.columns.iter();
         if !connection.table_exists(None, name)? {
-            let columns = join(columns.map(|(name, kind)| format!("{name} {kind}")), ", ");
             steps.push(Addition {
                 name: name.to_owned(),
-                statement: format!("CREATE TABLE {name} ({columns}{}", table.rest),
+                statement: table.create_statement(),
             });
             continue;
         }
-        for &(column, kind) in columns {
+
+        for &(column, kind) in table.columns {
             if !connection.column_exists(None, name, column)? {
                 steps.push(Addition {
                     name: format!("{name}.{column}"),
