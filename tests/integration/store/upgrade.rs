@@ -130,7 +130,7 @@ fn an_account_that_may_not_alter_tables_gets_the_statements_for_mysql() {
 #[test]
 fn an_account_that_does_not_own_the_tables_gets_the_statements_for_postgres() {
     let store = TestStore::postgres();
-    for columns in [&ADDED[..1], &ADDED[..3]] {
+    for columns in [&ADDED[..1], &ADDED[..ADDED.len() - 1]] {
         assert_statements_cure(&store, columns, psql(&store));
     }
 }
