@@ -133,13 +133,13 @@ impl KeyCondition {
 
 /// Returns whether a job that has failed may still succeed within its `--grace`, or on the next host.
 fn may_recover_from_failure(facts: Facts<'_>) -> bool {
-    let is_within_grace = facts
+    let may_recover_within_grace = facts
         .schedule
         .is_some_and(|state| state.job.may_recover_within_grace());
     // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
     let may_run_again = facts.host_of_only_run().is_none();
     let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
-    may_run_again && (is_within_grace || may_be_taken_over)
+    may_run_again && (may_recover_within_grace || may_be_taken_over)
 }
 
 fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -> Alert {
@@ -194,7 +194,8 @@ fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
         return false;
     };
 
-    // If `alert` always starts together with the job, every failure that it sees is new.
+    // If `alert` always starts together with the job, every failure that it sees is new. So an
+    // overdue job does not count.
     failure.was_not_executed() && job.now.since(failure.at) < TAKEOVER && !job.is_overdue()
 }
 

@@ -207,25 +207,24 @@ impl Refused {
         }
 
         let reason = output::skipped(key, start, skip_reason, rows);
-        let mut refused = Self::busy(claim, reason, rows.first());
-        match skip_reason {
+        let mut busy = Self::busy(claim, reason, rows.first());
+        let (kind, exit) = match skip_reason {
             SkipReason::Done { .. } | SkipReason::Running | SkipReason::Resolved { .. } => {
-                refused.kind = RefusalKind::Served;
-                refused.exit = Exit::SUCCESS;
+                (RefusalKind::Served, Exit::SUCCESS)
             }
-            SkipReason::Overrun => refused.kind = RefusalKind::Excused,
-            SkipReason::TooLate => refused.kind = RefusalKind::Busy,
+            SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
+            SkipReason::TooLate => (RefusalKind::Busy, busy.exit),
             SkipReason::OutOfTries(_) | SkipReason::AlreadyStarted { .. } => {
                 let was_interrupted = start.admission.reports_interruption;
-                let notifies_cron = remarks.reports_last_try || was_interrupted;
-                refused.kind = RefusalKind::OutOfTries { notifies_cron };
                 if was_interrupted {
-                    refused.advice =
+                    busy.advice =
                         ". The last run was interrupted, so its work may be half done".to_owned();
                 }
+                let notifies_cron = remarks.reports_last_try || was_interrupted;
+                (RefusalKind::OutOfTries { notifies_cron }, busy.exit)
             }
-        }
-        refused
+        };
+        Self { kind, exit, ..busy }
     }
 
     /// Adds a remark between the reason and the advice.
@@ -268,9 +267,14 @@ fn advice_for_busy_key(session: Session, key: &Key) -> String {
 }
 
 /// The fault may be this host's alone, so the user has to check whether another host has run the job.
-fn advice_after_fault(key: &Key, refused: &RefusedStart<'_>, is_outage: bool) -> String {
+fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bool) -> String {
     let status = on_key("status", key);
-    match rerun_line(key, refused.start, refused.details, refused.command) {
+    match rerun_line(
+        key,
+        refused_start.start,
+        refused_start.details,
+        refused_start.command,
+    ) {
         Some(line) if is_outage => format!(
             "; if '{status}' shows that no other host has run it, export any variables that \
              the job needs, and run this once that is fixed: {line}"

@@ -135,9 +135,9 @@ impl Sources {
         if address.value.scheme() == "postgres" {
             merged = postgres_options::complete(merged, environment)?;
             let is_url_from_file = args.url.is_none() && environment.get("DBLOCK_URL").is_none();
-            if is_url_from_file && let Some(warning) = postgres_options::redirection(&merged.fields)
-            {
-                merged.warnings.push(warning);
+            if is_url_from_file {
+                let warning = postgres_options::redirection(&merged.fields);
+                merged.warnings.extend(warning);
             }
         }
 

@@ -56,7 +56,7 @@ impl FollowUp {
         Self { effect, ..self }
     }
 
-    /// Returns the follow-up as a part of a one-line message, or `None` if it is only for the card.
+    /// Returns the follow-up as a part of a one-line message, or `None` if such messages omit it.
     fn remark(&self) -> Option<String> {
         let condition = self.condition?;
         let step = &self.step;

@@ -221,6 +221,6 @@ pub(super) fn convention(word: &str, is_program: bool) -> Option<Convention> {
         .into_iter()
         .find(|(names, _)| is_among(names, name))?;
     // `/srv/zip` is a directory. Oracle's clients are installed anywhere.
-    let is_installed = is_program || directory.ends_with("bin") || convention == Convention::Oracle;
-    is_installed.then_some(convention)
+    let is_installed = is_program || directory.ends_with("bin");
+    (is_installed || convention == Convention::Oracle).then_some(convention)
 }

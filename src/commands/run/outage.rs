@@ -18,7 +18,7 @@ use crate::views::DueTimes;
 pub(super) struct OutageAlarm<'a> {
     epilogue: &'a Epilogue,
     start: Option<&'a ScheduledStart>,
-    started: Tick,
+    asked_at: Tick,
     console: Console,
     is_raised: bool,
 }
@@ -27,13 +27,13 @@ impl<'a> OutageAlarm<'a> {
     pub(super) fn new(
         epilogue: &'a Epilogue,
         start: Option<&'a ScheduledStart>,
-        started: Tick,
+        asked_at: Tick,
         console: Console,
     ) -> Self {
         Self {
             epilogue,
             start,
-            started,
+            asked_at,
             console,
             is_raised: false,
         }
@@ -52,7 +52,7 @@ impl<'a> OutageAlarm<'a> {
         }
         self.is_raised = true;
 
-        let waited = to_millis(clock::now() - self.started);
+        let waited = to_millis(clock::now() - self.asked_at);
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
         variables.extend(DueTimes::of(Some(start)).variables());
 

@@ -314,9 +314,9 @@ fn policy(args: &RunOptions) -> RunPolicy {
 }
 
 /// Returns the given options to warn about if `--reentrant` runs the command under the lease of an
-/// enclosing job. Nothing supervises the command then, so `--timeout` would not stop it.
+/// enclosing job. The command replaces this process then, so this `--timeout` would not stop it.
 fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
-    // No `..` here: a new option must not compile until it has its place in this list.
+    // No `..` here: a new field must not compile until it has its place in this list.
     let RunOptions {
         timeout,
         kill_after,
@@ -330,7 +330,7 @@ fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
         reentrant: _,
         shared: _,
         on_busy: _,
-        // These conflict with `--reentrant`, or need `--every`, which does.
+        // These conflict with `--reentrant`, or only work with `--every`, which does.
         once: _,
         order: _,
         every: _,
@@ -345,8 +345,9 @@ fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
         leftovers: _,
         keep_output: _,
         output_on_failure: _,
+        // This one still has its effect.
         pass_credentials: _,
-        // These are no options.
+        // These are not options.
         command: _,
         has_default_timeout: _,
         own_options_of_every: _,
@@ -371,7 +372,7 @@ fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
 /// Returns the options for the command that `status` suggests after a failure, such as
 /// `["--timeout", "1h", "--keep-output"]`.
 fn rerun_options(args: &RunOptions) -> Vec<String> {
-    // No `..` here: a new option must not compile until it has its place in this list.
+    // No `..` here: a new field must not compile until it has its place in this list.
     let RunOptions {
         lock,
         timeout,
@@ -403,7 +404,7 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
         order: _,
         shared: _,
         success_exit: _,
-        // These are no options.
+        // These are not options.
         has_default_timeout: _,
         own_options_of_every: _,
         stray_word: _,

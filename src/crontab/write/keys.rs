@@ -143,7 +143,8 @@ impl Keys {
     }
 }
 
-/// Returns whether `name`, which may have a prefix, is one that a conversion could give to a command.
+/// Returns whether `name`, which may have a prefix, is one that a conversion could give to the
+/// command with these `tokens`.
 fn ends_with_name_of(name: &str, tokens: &[ShellToken]) -> bool {
     // A query is part of the name unless it has a password.
     let (without_query, former) = naming::names_of(tokens, |_| true);

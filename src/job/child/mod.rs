@@ -318,8 +318,8 @@ impl Job {
         Ok(())
     }
 
-    /// Returns the signal with which the terminal has stopped the job, or `None` if somebody else
-    /// did. `number` is the signal that has stopped the first process.
+    /// Returns the signal of a stop that counts as the terminal's, or `None` for any other stop.
+    /// `number` is the signal that has stopped the first process.
     fn stop_by_terminal(&mut self, number: i32) -> Option<i32> {
         let witness = self.witness.as_mut()?;
         match witness.stop() {

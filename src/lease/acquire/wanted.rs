@@ -26,7 +26,7 @@ pub(crate) struct Wanted {
     pub key: Key,
     pub ttl: Ttl,
     pub terms: Terms,
-    /// The due time that the lease is for, if the job is a scheduled one.
+    /// The start that the lease is for, if the job is a scheduled one.
     pub scheduled_start: Option<ScheduledStart>,
     /// The condition of `--once` or `--order`.
     pub condition: Option<Condition>,

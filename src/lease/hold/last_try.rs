@@ -42,10 +42,12 @@ impl LastTry {
         if two_more_calls_fit {
             return false;
         }
-        if let Some(previous_try) = self.made_at
-            && (now < previous_try + APART || now + call_time >= limit)
-        {
-            return false;
+        if let Some(previous_try) = self.made_at {
+            let is_too_soon = now < previous_try + APART;
+            let cannot_finish = now + call_time >= limit;
+            if is_too_soon || cannot_finish {
+                return false;
+            }
         }
 
         self.slowest_refusal = None;

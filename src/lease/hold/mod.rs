@@ -334,7 +334,8 @@ impl HeldLease {
     pub(crate) fn wake_at(&self) -> Option<Tick> {
         let (next_call, deadline) = match &self.phase {
             LeasePhase::Proving { by } => (self.renew_at, *by),
-            // After a loss, only the renewals go on, to keep the row until the release.
+            // After a loss there are no peeks and no deadline. Renewals may go on, to keep the row
+            // until the release.
             LeasePhase::Held if self.lost.is_some() => return self.renew_at,
             LeasePhase::Held => (self.peek_at().or(self.renew_at), self.lost_at()),
             LeasePhase::Releasing(releasing) => (releasing.retry_at, releasing.give_up),

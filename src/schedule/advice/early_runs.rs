@@ -44,8 +44,8 @@ impl Observer<'_> {
     }
 }
 
-/// Returns whether the scheduler started the job again too soon after a run that succeeded. If `start`
-/// has `--every 1h` and no `--grace`, that means two starts less than 45 minutes apart.
+/// Returns whether the scheduler started the job again too soon after a run that succeeded or was
+/// resolved. With `--every 1h` and no `--grace`, that means two starts less than 45 minutes apart.
 fn is_early(earlier: &DueRecord, later: &DueRecord, start: &ScheduledStart) -> bool {
     let interval = start.period();
     let tolerance = start.grace().max(interval / 4);

@@ -101,7 +101,8 @@ impl Observer<'_> {
         }
     }
 
-    /// Forgets the commands that hosts no longer start.
+    /// Forgets the commands that hosts no longer start, and a suspicion about other commands once
+    /// the hosts have agreed for long enough.
     fn forget_old_variants(&mut self, due_time: HostTime, jobs: &[JobIdentity; 2]) {
         let variants = &mut self.evidence.variants;
         let records = &self.job.records;

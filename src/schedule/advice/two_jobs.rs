@@ -233,10 +233,10 @@ mod tests {
     fn two_commands_on_one_host_are_two_jobs_at_once_if_the_next_due_time_is_far() {
         let is_reported = |fields, host, delay: u32, grace| {
             let start = |host, command, minute| {
-                let mut start = start(host, command, minute)
+                let mut scheduled = start(host, command, minute)
                     .moved(start_of_line(host, fields, minute).every, at(minute));
-                start.policy.grace = grace;
-                start
+                scheduled.policy.grace = grace;
+                scheduled
             };
             let mut key = TestKey::default();
             key.run(&start("web-1", "bill north", 60), 0);

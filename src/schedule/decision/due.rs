@@ -42,8 +42,8 @@ pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
 #[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub enum Every {
-    /// Once per interval. Intervals are not aligned, so each invocation is its own due time, and a
-    /// success covers the invocations of the next half interval.
+    /// Once per interval. Intervals are not aligned, so each start is its own due time, and a
+    /// success covers the starts of the next half interval.
     Interval(Duration),
     /// At the times of a cron expression.
     Calendar(Calendar),
@@ -106,7 +106,7 @@ pub struct ScheduledStart {
 }
 
 impl ScheduledStart {
-    /// Creates a non-interactive invocation with unlimited tries.
+    /// Creates a non-interactive start with unlimited tries.
     #[must_use]
     pub fn new(every: Every, started: i64) -> Self {
         Self::starting_at(every, HostTime::from_unix_millis(started))

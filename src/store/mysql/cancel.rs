@@ -150,12 +150,12 @@ impl ClientCanceller {
             }
 
             let current_statement = row.at(7);
-            if packet.is_at(current_statement) {
+            query = if packet.is_at(current_statement) {
                 has_killed = true;
-                query = session::kill(packet.number);
+                session::kill(packet.number)
             } else {
-                query = session::show_sessions_again();
-            }
+                session::show_sessions_again()
+            };
         }
         Some(())
     }

@@ -33,14 +33,14 @@ pub(super) struct Credentials {
 impl Credentials {
     /// Returns the credentials in `fields`: the main login first, then any fallback.
     fn of(fields: &Fields) -> Vec<Self> {
-        let mut all = vec![Self::main_login(fields)];
+        let mut all = vec![Self::of_login(fields)];
         if let Some(fallback) = &fields.other_login {
-            all.push(Self::main_login(fallback));
+            all.push(Self::of_login(fallback));
         }
         all
     }
 
-    fn main_login(fields: &Fields) -> Self {
+    fn of_login(fields: &Fields) -> Self {
         Self {
             user: fields.get(Field::User).map(str::to_owned),
             password: fields

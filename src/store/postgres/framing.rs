@@ -32,16 +32,15 @@ pub(super) fn text(packet: &Packet, limit: Duration) -> String {
         .map(|(name, value)| format!("pg_catalog.set_config('{name}',{value},true)"))
         .join(",");
 
-    let mut text = String::new();
-    for statements in packet.transactions() {
-        text += &format!(
+    let framed = packet.transactions().map(|statements| {
+        format!(
             "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;\n\
              SELECT pg_catalog.pg_backend_pid() AS pid,{set_all} \
              FROM pg_catalog.current_setting('synchronous_commit') AS s;\n{};\nBEGIN;COMMIT;\n",
             statements.join(";\n")
-        );
-    }
-    text
+        )
+    });
+    framed.collect()
 }
 
 /// Returns the id of the server's process, from the results of [`text`].

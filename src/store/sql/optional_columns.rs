@@ -162,8 +162,8 @@ mod tests {
     fn the_table_of_each_version_gets_what_it_has_columns_for() {
         let context = RunContext {
             due: Some("02:00".into()),
-            directory: None,
             details: RunDetails::from_json(r#"{"zone":"EST5"}"#),
+            ..RunContext::default()
         };
         assert!(needs_extra_columns(&context));
 

@@ -109,7 +109,7 @@ pub(super) struct RunRecords {
     is_missing_from_schedule: bool,
     /// Whether the release has yet to be tried together with the run's last records.
     may_combine_release: bool,
-    /// The run whose release already wrote the context columns. `keep_context` skips it.
+    /// The run whose release already wrote the context columns, if any. `keep_context` skips it.
     context_kept_for: Option<Grant>,
 }
 

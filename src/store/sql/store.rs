@@ -312,7 +312,7 @@ impl<S: SqlStore> History for S {
         let sql = S::Client::SQL;
         if !S::LOGS_ERRORS {
             match self.client().ask(sql.keep_context(grant, context)) {
-                // The table of version 0.2.1 lacks `details`, but takes the rest.
+                // The tables of versions 0.2.1 and 0.2.2 lack `details`, but take the rest.
                 Err(Schema(_)) if needs_extra_columns(context) => {}
                 answer => return answer.map(drop),
             }

@@ -26,11 +26,10 @@ pub(crate) struct KeyFile {
 impl KeyFile {
     /// Reads the file in a field, if there is one.
     pub(crate) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
-        let Some(path) = fields.filled(field) else {
-            return Ok(None);
-        };
-        let file = Self::named(path).map_err(|why| fields.wrong(field, &why))?;
-        Ok(Some(file))
+        fields
+            .filled(field)
+            .map(|path| Self::named(path).map_err(|why| fields.wrong(field, &why)))
+            .transpose()
     }
 
     fn named(path: &str) -> Result<Self, String> {

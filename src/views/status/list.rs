@@ -325,6 +325,7 @@ impl<'a> Sections<'a> {
         let mut lines = Vec::new();
         for (keys, table) in tables.iter().filter(|(keys, _)| !keys.is_empty()) {
             let mut rows = table.lines();
+            // `HEAD` counts these two lines.
             lines.push((None, String::new()));
             if let Some(header) = rows.next() {
                 lines.push((None, header.to_owned()));
