@@ -181,3 +181,7 @@ mod beside_a4cf7975 {
 mod beside_f4ce1d65 {
     beside_with_every_feature!("f4ce1d65");
 }
+
+mod beside_864a5469 {
+    beside_with_every_feature!("864a5469");
+}
