@@ -117,6 +117,92 @@ fn a_refused_release_is_retried_for_a_minute_within_the_lease() {
     }
 }
 
+/// What a lease does after a call has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reaction {
+    Retries,
+    /// It retries, and takes a row that is then missing for the work of the failed call.
+    RetriesInDoubt,
+    GivesUp,
+}
+
+/// Makes the next call of a lease fail, and returns the time and the request that follow.
+fn fail_next_call(lease: &mut HeldLease, error: &StoreError) -> (Tick, Option<StoreRequest>) {
+    let sent = lease.wake_at().expect("a call is due");
+    let reply = match lease.next_step(sent) {
+        Some(StoreRequest::Renew) => Reply::Renewed(Err(error.clone())),
+        Some(StoreRequest::Release(_)) => Reply::Released(Err(error.clone())),
+        other => panic!("neither a renewal nor a release: {other:?}"),
+    };
+    lease.answer(sent, reply, sent);
+
+    let next = lease.wake_at().unwrap_or(sent);
+    (next, lease.next_step(next))
+}
+
+/// Returns what a failed renewal leads to. If it is retried, the retry saves the lease.
+fn reaction_at_a_renewal(mut lease: HeldLease, error: &StoreError) -> Reaction {
+    let (now, request) = fail_next_call(&mut lease, error);
+    if request != Some(StoreRequest::Renew) {
+        assert!(lease.is_given_back(), "{error:?}");
+        return Reaction::GivesUp;
+    }
+
+    lease.answer(now, extended(), now);
+    assert_eq!(lease.unproven(now), None, "{error:?}");
+    assert_eq!(lease.loss(now + Duration::from_secs(20)), None, "{error:?}");
+    Reaction::Retries
+}
+
+/// Returns what a failed release leads to, if its retry finds no row.
+fn reaction_at_a_release(error: &StoreError) -> Reaction {
+    let mut lease = held();
+    lease.release(SUCCESS, at(1000));
+    let (now, request) = fail_next_call(&mut lease, error);
+    if request == Some(StoreRequest::Release(SUCCESS)) {
+        lease.answer(now, Reply::Released(Ok(Released::NotHeld)), now);
+    }
+
+    match lease.take_outcome() {
+        Some(LeaseEnd::Lost(Loss::Taken(_))) => Reaction::Retries,
+        Some(LeaseEnd::Released) => Reaction::RetriesInDoubt,
+        Some(LeaseEnd::NotReleased(_)) => Reaction::GivesUp,
+        other => panic!("{error:?}: {other:?}"),
+    }
+}
+
+#[test]
+fn each_kind_of_error_has_its_effect_on_a_renewal_and_on_a_release() {
+    use Reaction::{GivesUp, Retries, RetriesInDoubt};
+    use StoreError::{Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable};
+
+    for kind in [
+        Transient,
+        Unreachable,
+        Unavailable,
+        ReadOnly,
+        Denied,
+        Schema,
+    ] {
+        let error = kind("why".to_owned());
+        // At a renewal while the job runs, at the one that confirms a late grant, and at the release.
+        let expected = match error {
+            Transient(_) | Unreachable(_) | ReadOnly(_) => (Retries, GivesUp, Retries),
+            Unavailable(_) => (Retries, GivesUp, RetriesInDoubt),
+            Denied(_) => (Retries, Retries, Retries),
+            Schema(_) => (Retries, GivesUp, GivesUp),
+        };
+
+        let granted_late = HeldLease::begin(plan(), at(0), at(16_000));
+        let found = (
+            reaction_at_a_renewal(held(), &error),
+            reaction_at_a_renewal(granted_late, &error),
+            reaction_at_a_release(&error),
+        );
+        assert_eq!(found, expected, "{error:?}");
+    }
+}
+
 #[test]
 fn a_late_grant_is_confirmed_after_a_refused_login() {
     let mut lease = HeldLease::begin(plan(), at(0), at(16_000));
