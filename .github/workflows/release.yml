@@ -71,7 +71,10 @@ jobs:
           cat built/*/SHA256SUMS >packages/SHA256SUMS
           cd packages
           sha256sum --check SHA256SUMS
+      # GitHub attests for a private repository only on its Enterprise Cloud plan, and a workflow cannot
+      # ask for the plan. So there the release goes on without. In a public one, a failure stops it.
       - uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+        continue-on-error: ${{ github.event.repository.private }}
         with:
           subject-checksums: packages/SHA256SUMS
       - run: |
