@@ -421,12 +421,20 @@ fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
 #[test]
 fn timing_slow_loss_is_reported_before_expiry_when_packets_are_dropped() {
     the_network_is_lost(&TestStore::on_server(), Proxy::hold);
+}
+
+#[test]
+fn timing_slow_loss_is_reported_before_expiry_when_packets_are_dropped_on_postgres() {
     the_network_is_lost(&TestStore::postgres(), Proxy::hold);
 }
 
 #[test]
 fn timing_loss_is_reported_before_expiry_when_connections_are_refused() {
     the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
+}
+
+#[test]
+fn timing_loss_is_reported_before_expiry_when_connections_are_refused_with_postgres() {
     the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
 }
 

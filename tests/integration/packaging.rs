@@ -100,3 +100,11 @@ fn the_token_of_a_release_goes_to_a_registry_only_on_request() {
     assert!(image.contains(on_request));
     assert!(!image.replace(on_request, "").contains("github.token"));
 }
+
+#[test]
+fn a_private_repository_is_released_without_an_attestation() {
+    let workflow = read(".github/workflows/release.yml");
+    let (_, rest) = workflow.split_once("actions/attest-").expect("the step");
+    let (step, _) = rest.split_once("\n      - ").expect("a step after it");
+    assert!(step.contains("continue-on-error: ${{ github.event.repository.private }}"));
+}

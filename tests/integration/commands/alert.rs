@@ -379,7 +379,7 @@ fn text_reaches_the_command_as_data() {
 }
 
 #[test]
-fn slow_each_host_reports_an_outage_and_its_end_once() {
+fn slow_each_host_reports_an_outage_and_its_end_once_on_redis() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
@@ -417,7 +417,7 @@ fn slow_each_host_reports_an_outage_and_its_end_once() {
 }
 
 #[test]
-fn a_missing_password_file_is_an_outage_for_alerts_and_metrics() {
+fn a_missing_password_file_is_an_outage_for_alerts_and_metrics_with_redis() {
     let server = Redis::start(&[]);
     let fleet = Fleet::at_url(server.url(0));
     let (password, metrics) = (fleet.store.file("password"), fleet.store.file("metrics"));

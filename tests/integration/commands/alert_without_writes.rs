@@ -157,7 +157,7 @@ fn lock_file_that_grants_the_lock_but_refuses_the_ledger() {
 }
 
 #[test]
-fn an_outage_that_is_not_yet_reported_does_not_end_without_a_write() {
+fn an_outage_that_is_not_yet_reported_does_not_end_without_a_write_with_redis() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
@@ -177,7 +177,7 @@ fn an_outage_that_is_not_yet_reported_does_not_end_without_a_write() {
 }
 
 #[test]
-fn the_lock_of_another_host_does_not_show_that_writes_work() {
+fn the_lock_of_another_host_does_not_show_that_writes_work_with_redis() {
     let server = Redis::start(&[]);
     let fleet = Fleet::at_url(server.url(0));
     fleet

@@ -1,6 +1,7 @@
 //! `dblock block` and `unblock` for a maintenance window.
 
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet};
+use crate::support::host_names::may_name_hosts;
 use crate::support::store::TestStore;
 use crate::support::wait;
 
@@ -127,47 +128,63 @@ fn a_block_names_the_runs_that_it_only_puts_off() {
     }
 }
 
+fn assert_history_names_the_operators(fleet: &Fleet) {
+    assert!(fleet.runs("--every 1d"));
+    let metrics = || {
+        let metrics = fleet.dblock("metrics $K").code(0);
+        let of_runs = metrics
+            .text()
+            .lines()
+            .filter(|line| line.starts_with("dblock_last_"));
+        Vec::from_iter(of_runs.map(str::to_owned))
+    };
+    let before = metrics();
+    assert!(
+        before
+            .concat()
+            .contains("dblock_last_success_duration_seconds{"),
+        "{before:?}"
+    );
+    for (host, command) in [
+        ("a", "block $K --for 2h --reason disks"),
+        ("b", "unblock $K"),
+        ("c", "retire $K"),
+    ] {
+        fleet
+            .shell_on(host, &format!("dblock {command}"))
+            .run()
+            .code(0);
+    }
+    let history = fleet.dblock("history $K").code(0);
+    let rows = Vec::from_iter(history.text().lines().skip(2));
+    for (row, words) in rows.iter().zip([
+        ["@a", "blocked for 2h (disks)"],
+        ["@b", "unblocked"],
+        ["@c", "retired"],
+    ]) {
+        assert!(words.iter().all(|word| row.contains(word)), "{history:?}");
+    }
+    assert!(rows.len() >= 3, "{history:?}");
+    assert_eq!(metrics(), before);
+}
+
 #[test]
 fn the_history_says_who_has_blocked_unblocked_and_retired_a_key() {
-    for fleet in [Fleet::embedded(), Fleet::on_server(), Fleet::postgres()] {
-        assert!(fleet.runs("--every 1d"));
-        let metrics = || {
-            let metrics = fleet.dblock("metrics $K").code(0);
-            let of_runs = metrics
-                .text()
-                .lines()
-                .filter(|line| line.starts_with("dblock_last_"));
-            Vec::from_iter(of_runs.map(str::to_owned))
-        };
-        let before = metrics();
-        assert!(
-            before
-                .concat()
-                .contains("dblock_last_success_duration_seconds{"),
-            "{before:?}"
-        );
-        for (host, command) in [
-            ("a", "block $K --for 2h --reason disks"),
-            ("b", "unblock $K"),
-            ("c", "retire $K"),
-        ] {
-            fleet
-                .shell_on(host, &format!("dblock {command}"))
-                .run()
-                .code(0);
-        }
-        let history = fleet.dblock("history $K").code(0);
-        let rows = Vec::from_iter(history.text().lines().skip(2));
-        for (row, words) in rows.iter().zip([
-            ["@a", "blocked for 2h (disks)"],
-            ["@b", "unblocked"],
-            ["@c", "retired"],
-        ]) {
-            assert!(words.iter().all(|word| row.contains(word)), "{history:?}");
-        }
-        assert!(rows.len() >= 3, "{history:?}");
-        assert_eq!(metrics(), before);
+    if !may_name_hosts() {
+        return;
     }
+
+    assert_history_names_the_operators(&Fleet::embedded());
+    assert_history_names_the_operators(&Fleet::on_server());
+}
+
+#[test]
+fn the_history_says_who_has_blocked_unblocked_and_retired_a_key_with_postgres() {
+    if !may_name_hosts() {
+        return;
+    }
+
+    assert_history_names_the_operators(&Fleet::postgres());
 }
 
 #[test]

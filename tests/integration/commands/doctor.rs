@@ -55,7 +55,12 @@ fn complaints(findings: &Findings) -> Vec<(&str, &str)> {
 
 #[track_caller]
 pub(crate) fn complains(call: Dblock, status: i32, expected: &[(&str, &str)]) -> Findings {
-    let findings = findings(call, status);
+    let output = call.run();
+    if !expected.contains(&("blocked", "failure")) {
+        output.assert_doctor_was_not_slow();
+    }
+
+    let findings = findings_in(&output.code(status).quiet());
     let mut found = complaints(&findings);
     // Other tests contend for rows on the shared servers.
     found.retain(|one| one.0 != "contention" || expected.contains(one));
@@ -149,7 +154,7 @@ fn a_read_only_server_is_a_fault_unless_another_one_is_there() {
 }
 
 #[test]
-fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs() {
+fn a_history_that_cannot_be_read_is_not_taken_for_healthy_jobs_with_postgres() {
     let store = TestStore::postgres();
     store
         .run("k")
@@ -515,7 +520,7 @@ fn a_mariadb_that_is_locked_for_reading_has_a_finding() {
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
-fn holder_of_a_global_read_lock_is_named() {
+fn holder_of_a_global_read_lock_is_named_on_mysql() {
     let server = Server::start_mysql(&["--performance-schema=ON"]);
     let database = Database::new(&server);
     let mut backup = database.connect();

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::support::faketime::FalseClock;
 use crate::support::fleet::{Change, Fleet, NIGHTLY, ran};
+use crate::support::host_names::may_name_hosts;
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
 use crate::support::server::Server;
@@ -111,6 +112,10 @@ fn assert_says(text: &str, wanted: &[&str], unwanted: &[&str]) {
 
 #[test]
 fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.0
@@ -131,6 +136,10 @@ fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
 
 #[test]
 fn a_short_outage_is_not_blamed_for_the_holiday_before_it() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-08 02:00", NIGHTLY);
     site.outage("01-08 18:05", "01-11 08:10");
@@ -147,6 +156,10 @@ fn a_short_outage_is_not_blamed_for_the_holiday_before_it() {
 
 #[test]
 fn an_outage_pages_unless_every_job_in_use_was_blocked_with_an_end() {
+    if !may_name_hosts() {
+        return;
+    }
+
     for commands in [
         &["block job"][..],
         &["block job --for 1h", "run --key other --every 1d true"],
@@ -164,6 +177,10 @@ fn an_outage_pages_unless_every_job_in_use_was_blocked_with_an_end() {
 
 #[test]
 fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_reported_once() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 01:00", QUARTERLY);
     site.outage("01-04 01:01", "01-04 01:05");
@@ -184,6 +201,10 @@ fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_repo
 
 #[test]
 fn a_job_that_does_not_recover_from_an_outage_gets_its_own_incident() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 01:00", QUARTERLY);
     site.outage("01-04 01:01", "01-04 01:05");
@@ -195,6 +216,10 @@ fn a_job_that_does_not_recover_from_an_outage_gets_its_own_incident() {
 
 #[test]
 fn a_nightly_job_gets_an_hour_if_its_hosts_may_still_be_waiting() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.outage("01-05 01:50", "01-05 01:55");
@@ -210,6 +235,10 @@ fn a_nightly_job_gets_an_hour_if_its_hosts_may_still_be_waiting() {
 
 #[test]
 fn a_job_whose_hosts_have_given_up_needs_a_person_at_once() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.outage("01-05 01:50", "01-05 01:55");
@@ -223,6 +252,10 @@ fn a_job_whose_hosts_have_given_up_needs_a_person_at_once() {
 
 #[test]
 fn an_outage_excuses_no_job_that_was_due_before_it() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.outage("01-05 02:30", "01-05 02:35");
@@ -247,6 +280,10 @@ fn restored_site() -> Site {
 
 #[test]
 fn a_lost_success_is_a_warning_without_a_rerun_that_resolve_ends() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = restored_site();
     let warning = site.only("01-05 10:00", "trouble warning job");
     assert_says(
@@ -279,6 +316,10 @@ fn site_with_an_outage_and_a_copy() -> (Site, String) {
 
 #[test]
 fn a_store_that_is_restored_under_another_url_names_the_outage_as_the_cause() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let (mut site, url) = site_with_an_outage_and_a_copy();
     site.0.url = url;
     // The job's hosts may still be waiting for the store.
@@ -289,6 +330,10 @@ fn a_store_that_is_restored_under_another_url_names_the_outage_as_the_cause() {
 
 #[test]
 fn a_copy_that_is_watched_beside_the_original_does_not_end_its_outage() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let (mut site, copy) = site_with_an_outage_and_a_copy();
     let original = site.0.url.clone();
     // Either line may be the first, also after a long pause.
@@ -310,6 +355,10 @@ fn a_copy_that_is_watched_beside_the_original_does_not_end_its_outage() {
 
 #[test]
 fn a_second_restore_after_resolve_is_a_warning_too() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = restored_site();
     site.only("01-05 10:00", "trouble warning job");
     site.0.dblock("resolve job --reason 'it had run'").code(0);
@@ -321,6 +370,10 @@ fn a_second_restore_after_resolve_is_a_warning_too() {
 
 #[test]
 fn an_incident_that_a_restore_has_forgotten_ends_once_with_the_next_success() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.dump();
@@ -345,6 +398,10 @@ fn an_incident_that_a_restore_has_forgotten_ends_once_with_the_next_success() {
 
 #[test]
 fn resolve_and_retire_each_end_a_forgotten_incident_once() {
+    if !may_name_hosts() {
+        return;
+    }
+
     for command in ["resolve early --reason done", "retire early"] {
         let site = Site::new();
         let early = |job| {
@@ -384,6 +441,10 @@ fn end_of_outage_after(change_to_lease: &str, command: &str) -> String {
 
 #[test]
 fn the_end_of_an_outage_names_a_stopped_run_whose_lease_has_been_cleared_away() {
+    if !may_name_hosts() {
+        return;
+    }
+
     for command in ["gc", "run --key plain true"] {
         let summary = end_of_outage_after("expire_at=1", command);
         assert_says(&summary, &["has stopped a run of plain"], &["due time"]);
@@ -392,12 +453,20 @@ fn the_end_of_an_outage_names_a_stopped_run_whose_lease_has_been_cleared_away() 
 
 #[test]
 fn the_end_of_an_outage_calls_no_run_stopped_that_may_yet_renew_its_lease() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let summary = end_of_outage_after("ttl_ms=100*ttl_ms", "gc");
     assert_says(&summary, &["held up plain"], &["stopped"]);
 }
 
 #[test]
 fn retire_shows_missed_due_times_that_no_alert_has_reported() {
+    if !may_name_hosts() {
+        return;
+    }
+
     for is_reported in [false, true] {
         let site = Site::new();
         site.run("01-04 02:00", NIGHTLY);
@@ -413,6 +482,10 @@ fn retire_shows_missed_due_times_that_no_alert_has_reported() {
 
 #[test]
 fn a_block_after_a_restore_does_not_hide_the_warning() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = restored_site();
     assert_eq!(site.kinds("01-05 02:10"), NOTHING);
     site.0.at("01-05 02:11").dblock("block $K --for 4h").code(0);
@@ -430,6 +503,10 @@ fn a_block_after_a_restore_does_not_hide_the_warning() {
 
 #[test]
 fn a_monthly_run_that_a_block_has_cost_is_reported_when_the_block_ends() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-01 06:00", "--every '0 6 1 * *'");
     site.0.at("01-31 12:00").dblock("block $K --for 4d").code(0);
@@ -442,6 +519,10 @@ fn a_monthly_run_that_a_block_has_cost_is_reported_when_the_block_ends() {
 
 #[test]
 fn a_run_that_hangs_after_an_outage_is_not_excused_for_ever() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.outage("01-05 01:50", "01-05 01:55");
@@ -467,6 +548,10 @@ fn a_run_that_hangs_after_an_outage_is_not_excused_for_ever() {
 
 #[test]
 fn a_restored_lease_is_not_reported_as_a_dead_host() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 02:00", NIGHTLY);
     site.0.dblock("acquire --key plain --ttl 1h").code(0);
@@ -483,6 +568,10 @@ fn a_restored_lease_is_not_reported_as_a_dead_host() {
 
 #[test]
 fn a_restore_hides_no_later_trouble() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = restored_site();
     site.only("01-05 10:00", "trouble warning job");
     let missed_again = site.only("01-06 03:05", "trouble critical job");
@@ -500,6 +589,10 @@ fn a_restore_hides_no_later_trouble() {
 
 #[test]
 fn the_alert_says_that_due_times_may_only_seem_missed_after_a_restore() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = restored_site();
     site.run("01-06 02:00", NIGHTLY);
     let missed = site.only("01-06 02:05", "missed warning job");
@@ -519,12 +612,20 @@ fn the_alert_says_that_due_times_may_only_seem_missed_after_a_restore() {
 
 #[test]
 fn a_host_without_a_memory_takes_a_restore_for_a_job_that_was_not_tried() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let changes = restored_site().changes_on("new-host", "01-05 10:00");
     assert_eq!(changes[0].kind, "trouble critical job");
 }
 
 #[test]
-fn slow_cron_mails_an_outage_once_a_day_for_each_job_and_host() {
+fn slow_cron_mails_an_outage_once_a_day_for_each_job_and_host_on_redis() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
@@ -644,6 +745,10 @@ fn an_alert_neither_asks_about_old_keys_nor_reads_them() {
 
 #[test]
 fn a_job_without_a_schedule_is_reported_whenever_it_has_failed_since_the_last_alert() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.0.at("01-04 02:00").cron("", "exit 3").wait().code(3);
     assert_eq!(site.kinds("01-04 02:05"), NOTHING);
@@ -658,6 +763,10 @@ fn a_job_without_a_schedule_is_reported_whenever_it_has_failed_since_the_last_al
 
 #[test]
 fn the_page_lists_the_runs_that_an_outage_has_cost() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 01:00", QUARTERLY);
     site.run("01-04 01:45", QUARTERLY);
@@ -673,6 +782,10 @@ fn the_page_lists_the_runs_that_an_outage_has_cost() {
 #[test]
 fn one_lost_start_of_a_frequent_job_is_a_warning_and_two_are_a_page() {
     const EACH_MINUTE: &str = "--every '* * * * *'";
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 10:02", EACH_MINUTE);
     site.run("01-04 10:03", EACH_MINUTE);
@@ -691,6 +804,10 @@ fn one_lost_start_of_a_frequent_job_is_a_warning_and_two_are_a_page() {
 #[test]
 fn one_lost_start_is_no_page_while_the_next_run_is_going_on() {
     const OPTIONS: &str = "--every '*/5 * * * *' --ttl 1h";
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run("01-04 10:00", OPTIONS);
     let gate = site.0.store.gate();
@@ -707,6 +824,10 @@ fn one_lost_start_is_no_page_while_the_next_run_is_going_on() {
 
 #[test]
 fn a_declared_job_that_runs_without_every_is_not_called_another_command() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     let entry = format!("0 2 * * * dblock run {NIGHTLY} --key job -- sh -c 'echo ran'\n");
     let declare = site.0.at("01-04 12:00").shell("dblock crontab --declare");
@@ -720,6 +841,10 @@ fn a_declared_job_that_runs_without_every_is_not_called_another_command() {
 
 #[test]
 fn a_declaration_with_another_zone_in_every_moves_the_alarm_at_once() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let site = Site::new();
     site.run(
         "01-04 08:00",

@@ -10,6 +10,7 @@ use crate::support::faketime::FalseClock;
 use crate::support::fleet::{
     Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet, on_fleets_with_one_clock, ran,
 };
+use crate::support::host_names::may_name_hosts;
 use crate::support::outcome::status;
 use crate::support::running::Running;
 use crate::support::server::Server;
@@ -156,6 +157,10 @@ fn a_second_interruption_uses_up_a_try(fleet: &Fleet) {
 }
 
 fn a_second_start_under_tries_is_reported_once(fleet: &Fleet) {
+    if !may_name_hosts() {
+        return;
+    }
+
     for (tries, is_reported) in [("", false), ("--tries 1", true)] {
         let options = format!("{} {tries}", due_half_a_day_ago());
         let fleet = Fleet::at_url(fleet.url.clone());
@@ -516,24 +521,26 @@ fn slow_a_service_is_not_stuck_because_it_has_been_restarted() {
     stop(run, SIGTERM);
 }
 
+fn assert_runs_are_kept_without_details(store: TestStore, table: &str) {
+    store.query(&format!("ALTER TABLE {table} DROP COLUMN details"));
+    let fleet = Fleet::on(store);
+    for _ in 0..2 {
+        fleet.cron("--timeout 1h", "exit 3").wait().code(3).quiet();
+    }
+    let card = fleet.dblock("status $K");
+    assert!(card.text().contains(" && dblock run --key "), "{card:?}");
+    assert!(fleet.runs("--every 1h --timeout 1h"));
+    assert!(fleet.dblock("history --json $K").json()[2]["due"].is_string());
+}
+
 #[test]
 fn tables_without_the_column_for_details_keep_the_rest_of_a_run() {
-    for store in [TestStore::on_server(), TestStore::postgres()] {
-        let table = if store.url().starts_with("postgres") {
-            "dblock.history"
-        } else {
-            "dblock_history"
-        };
-        store.query(&format!("ALTER TABLE {table} DROP COLUMN details"));
-        let fleet = Fleet::on(store);
-        for _ in 0..2 {
-            fleet.cron("--timeout 1h", "exit 3").wait().code(3).quiet();
-        }
-        let card = fleet.dblock("status $K");
-        assert!(card.text().contains(" && dblock run --key "), "{card:?}");
-        assert!(fleet.runs("--every 1h --timeout 1h"));
-        assert!(fleet.dblock("history --json $K").json()[2]["due"].is_string());
-    }
+    assert_runs_are_kept_without_details(TestStore::on_server(), "dblock_history");
+}
+
+#[test]
+fn tables_without_the_column_for_details_keep_the_rest_of_a_run_with_postgres() {
+    assert_runs_are_kept_without_details(TestStore::postgres(), "dblock.history");
 }
 
 #[test]

@@ -7,6 +7,7 @@ use nix::sys::signal::Signal::SIGKILL;
 use crate::support::dblock::Output;
 use crate::support::faketime::FalseClock;
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock};
+use crate::support::host_names::may_name_hosts;
 use crate::support::store::TestStore;
 
 on_every_fleet!(
@@ -124,6 +125,10 @@ fn copied_line_is_a_second_job(fleet: &Fleet) {
 }
 
 fn copied_line_that_differs_in_a_port_is_a_second_job(fleet: &Fleet) {
+    if !may_name_hosts() {
+        return;
+    }
+
     let start = |port: u16| fleet.on_host("db1", &format!("{NIGHTLY} -- echo {port}"));
     fleet.at("01-05 02:00");
     start(5432).stdout("5432\n");
@@ -135,6 +140,10 @@ fn copied_line_that_differs_in_a_port_is_a_second_job(fleet: &Fleet) {
 }
 
 fn argument_for_each_host_is_mentioned_once_and_raises_no_alarm(fleet: &Fleet) {
+    if !may_name_hosts() {
+        return;
+    }
+
     let night = |day: u8| {
         fleet.at(&format!("01-0{day} 02:00"));
         let start = |host, replica| fleet.on_host(host, &format!("{NIGHTLY} -- echo {replica}"));
@@ -153,6 +162,10 @@ fn argument_for_each_host_is_mentioned_once_and_raises_no_alarm(fleet: &Fleet) {
 
 #[test]
 fn equal_lines_are_one_job_although_they_name_one_of_the_hosts() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     for day in 4..=6 {
         fleet.at(&format!("01-0{day} 02:00"));
@@ -166,6 +179,10 @@ fn equal_lines_are_one_job_although_they_name_one_of_the_hosts() {
 
 #[test]
 fn each_host_may_start_an_interval_job_at_its_own_minute_but_only_once() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     let start = |time, host| fleet.at(time).on_host(host, "--every 1h -- echo ran");
     start("01-04 01:03", "web-1").stdout("ran\n");
@@ -197,6 +214,10 @@ fn weekday_line_that_pauses_after_the_sunday_line_is_missed(fleet: &Fleet) {
 }
 
 fn new_version_or_date_in_the_command_is_the_same_job(fleet: &Fleet) {
+    if !may_name_hosts() {
+        return;
+    }
+
     for (day, versions) in [("05", "aaa"), ("06", "abb"), ("07", "bbb"), ("08", "cbc")] {
         fleet.at(&format!("01-{day} 02:00"));
         let hosts = versions.chars().enumerate().map(|(second, version)| {
@@ -210,6 +231,10 @@ fn new_version_or_date_in_the_command_is_the_same_job(fleet: &Fleet) {
 }
 
 fn hosts_with_their_own_minutes_disagree_until_they_get_a_grace(fleet: &Fleet) {
+    if !may_name_hosts() {
+        return;
+    }
+
     let night = |day: u8, grace: &str| {
         ["07", "41"].map(|minute| {
             let line = format!("--every '{minute} 2 * * *' {grace} -- echo ran");
@@ -414,7 +439,7 @@ fn wrong_clock_is_named_and_stops_no_other_host() {
 }
 
 #[test]
-fn schema_in_the_url_separates_no_jobs() {
+fn schema_in_the_url_separates_no_jobs_with_postgres() {
     let mut fleet = Fleet::postgres();
     let url = fleet.url.clone();
     let separator = if url.contains('?') { '&' } else { '?' };

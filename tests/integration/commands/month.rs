@@ -10,6 +10,7 @@ use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::support::faketime::FalseClock;
 use crate::support::fleet::{BERLIN, Change, Fleet};
+use crate::support::host_names::may_name_hosts;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
@@ -308,6 +309,10 @@ impl Month<'_> {
 
 #[test]
 fn slow_each_event_of_an_ordinary_month_causes_the_messages_that_are_wanted() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let clock = FalseClock::new();
     clock.set_to(moment("01 00:00").as_second());
     let server = Server::start_under(&clock, "UTC");

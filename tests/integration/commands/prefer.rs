@@ -5,6 +5,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal::SIGTERM;
 
 use crate::support::fleet::{Fleet, NIGHTLY, due_half_a_day_ago, on_every_fleet};
+use crate::support::host_names::may_name_hosts;
 use crate::support::running::Running;
 use crate::support::{assert_in_time, wait};
 
@@ -21,6 +22,10 @@ fn start(fleet: &Fleet, host: &str, prefer: &str, options: &str) -> Running {
 }
 
 fn timing_slow_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
+    if !may_name_hosts() {
+        return;
+    }
+
     let every = due_half_a_day_ago();
     for (round, hosts) in [&["web-3", "web-2", "web-1"][..], &["web-3", "web-2"]]
         .iter()
@@ -46,6 +51,10 @@ fn timing_slow_jobs_run_on_the_first_preferred_host_that_is_up(fleet: &Fleet) {
 
 #[test]
 fn a_preference_delays_neither_a_person_nor_a_job_without_a_schedule() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     fleet.at("01-04 02:00");
     for options in [
@@ -64,6 +73,10 @@ fn a_preference_delays_neither_a_person_nor_a_job_without_a_schedule() {
 
 #[test]
 fn the_variable_overrides_the_settings() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     let settings = fleet.store.file("config.toml");
     std::fs::write(&settings, "[run]\nprefer = 'web-1'\n").expect("a file");
@@ -80,6 +93,10 @@ fn the_variable_overrides_the_settings() {
 
 #[test]
 fn a_signal_ends_the_wait_for_the_preferred_host() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     let waiting = start(
         fleet.at("01-04 02:00"),
@@ -96,6 +113,10 @@ fn a_signal_ends_the_wait_for_the_preferred_host() {
 
 #[test]
 fn status_and_doctor_name_a_preferred_host_that_does_not_run_the_job() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     let night = |day, host| {
         let options = format!("--key $K {NIGHTLY} --grace 4s");
@@ -118,6 +139,10 @@ fn status_and_doctor_name_a_preferred_host_that_does_not_run_the_job() {
 
 #[test]
 fn a_host_does_not_wait_for_a_job_that_is_done() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     for (host, output) in [("a", "a\n"), ("d", "")] {
         start(&fleet, host, "a,b,c", "--key k --every 1h")

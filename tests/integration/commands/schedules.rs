@@ -198,7 +198,7 @@ fn hosts_outside_the_queue_take_over_too(fleet: &Fleet) {
 }
 
 #[test]
-fn slow_hosts_wait_for_a_store_that_is_unavailable() {
+fn slow_hosts_wait_for_a_store_that_is_unavailable_on_every_store() {
     for mut fleet in [
         Fleet::on(TestStore::on_one_server()),
         Fleet::postgres(),
@@ -250,7 +250,7 @@ fn a_store_that_stays_unavailable_costs_one_line() {
 }
 
 #[test]
-fn slow_long_outage_runs_the_failure_hook_once_and_the_job_afterwards() {
+fn slow_long_outage_runs_the_failure_hook_once_and_the_job_afterwards_on_redis() {
     let server = Redis::start(&[]);
     let proxy = Proxy::start(server.port());
     let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));

@@ -3,6 +3,7 @@
 use crate::support::PASSWORD_VARIABLE;
 use crate::support::dblock::Output;
 use crate::support::fleet::{Change, Fleet};
+use crate::support::host_names::may_name_hosts;
 
 const ENTRY: &str = "dblock run --key $K --every '0 * * * *' --tries 1";
 
@@ -12,6 +13,10 @@ fn start(fleet: &Fleet, host: &str, rest: &str) -> Output {
 
 #[test]
 fn a_host_with_a_wrong_password_speaks_only_of_itself_and_mails_once_a_day() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::on_server();
     let locked_out = |time, line: &str| {
         let call = fleet.at(time).shell_on("web-2", line);
@@ -38,6 +43,10 @@ fn a_host_with_a_wrong_password_speaks_only_of_itself_and_mails_once_a_day() {
 
 #[test]
 fn a_host_without_the_program_mails_once_a_day_even_if_others_come_first() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     let sick = |time| start(fleet.at(time), "web-1", "-- /web-1/true");
     sick("01-04 02:00").code(127).one_line(&["once a day"]);
@@ -50,6 +59,10 @@ fn a_host_without_the_program_mails_once_a_day_even_if_others_come_first() {
 
 #[test]
 fn a_missing_program_pages_only_if_no_host_takes_over_within_a_minute() {
+    if !may_name_hosts() {
+        return;
+    }
+
     for second_look in ["01-04 03:05", "01-04 04:00"] {
         let fleet = Fleet::embedded();
         start(fleet.at("01-04 02:00"), "web-1", "-- true").code(0);
@@ -65,6 +78,10 @@ fn a_missing_program_pages_only_if_no_host_takes_over_within_a_minute() {
 
 #[test]
 fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     let rest = "--prefer web-1 -- false --password=hunter2";
     start(fleet.at("01-04 03:00"), "web-1", rest).code(1);

@@ -1,6 +1,7 @@
 //! Lost runs that a mismatch, a long run or another command could hide.
 
 use crate::support::fleet::{Change, Fleet, NIGHTLY, on_fleets_with_one_clock};
+use crate::support::host_names::may_name_hosts;
 
 on_fleets_with_one_clock!(another_command_hides_no_lost_night);
 
@@ -97,6 +98,10 @@ fn a_job_that_outgrows_its_hour_warns_once_a_week() {
 
 #[test]
 fn another_command_is_reported_once_although_an_earlier_version_removes_the_record() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let fleet = Fleet::embedded();
     assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
     fleet

@@ -233,7 +233,7 @@ fn project_configuration_may_name_a_lock_file_in_the_checkout() {
 }
 
 #[test]
-fn files_may_come_from_windows() {
+fn files_may_come_from_windows_with_redis() {
     let home = tempfile::tempdir().expect("a folder");
     fs::set_permissions(home.path(), PermissionsExt::from_mode(0o700)).expect("chmod");
     let server = Redis::start(&[]);

@@ -185,12 +185,20 @@ fn the_network_is_lost(store: &TestStore<'_>, kill_mode: &str, lose: impl FnOnce
 #[test]
 fn timing_the_job_is_dead_before_the_lease_ends_when_packets_vanish() {
     the_network_is_lost(&TestStore::on_server(), "all", Proxy::hold);
+}
+
+#[test]
+fn timing_the_job_is_dead_before_the_lease_ends_when_packets_vanish_with_postgres() {
     the_network_is_lost(&TestStore::postgres(), "mixed", Proxy::hold);
 }
 
 #[test]
 fn timing_the_job_is_dead_before_the_lease_ends_when_connections_are_refused() {
     the_network_is_lost(&TestStore::on_server(), "mixed", Proxy::refuse);
+}
+
+#[test]
+fn timing_the_job_is_dead_before_the_lease_ends_when_connections_are_refused_with_postgres() {
     the_network_is_lost(&TestStore::postgres(), "all", Proxy::refuse);
 }
 

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Host, cron_command, recipe_in};
 use crate::support::dblock::{Dblock, Output};
+use crate::support::further_stores::assert_test_names;
 use crate::support::ports::free_port;
 use crate::support::wait;
 
@@ -242,6 +243,8 @@ fn watcher_is_pinged_unless_the_line_could_not_notify() {
 }
 
 pub(super) fn promtool() -> Dblock {
+    assert_test_names("prometheus");
+
     let root = std::env::var("DBLOCK_TEST_PROMETHEUS").unwrap_or_default();
     match root.as_str() {
         "" => Dblock::program("promtool"),

@@ -663,49 +663,56 @@ fn a_job_that_each_host_runs_for_itself() {
     assert!(!status.text().contains("backup-web-1: "), "{status:?}");
 }
 
+/// Returns the statements of SECURITY.md for an account that can only look, on the store whose
+/// block has this number.
+fn grants_for_a_viewer(block: usize, viewer: &str) -> Vec<String> {
+    let sql = recipe_in(include_str!("../../../SECURITY.md"), "At a glance")[block]
+        .replace("viewer", viewer)
+        .replace("PASSWORD'", &format!("{PASSWORD}'"));
+    let statements = sql.lines().filter_map(|line| line.split_once(';'));
+    Vec::from_iter(statements.map(|(statement, _)| statement.to_owned()))
+}
+
+fn assert_can_only_look(store: &TestStore<'_>, url: &str) {
+    store
+        .run("k")
+        .args(["--every", "1h"])
+        .job("exit 3")
+        .run()
+        .code(3);
+    let as_viewer = |words: &str| {
+        store
+            .shell(&format!("dblock {words}"))
+            .env("DBLOCK_URL", url)
+            .run()
+    };
+
+    for command in ["status", "history", "history k", "metrics k"] {
+        let output = as_viewer(command).code(0).quiet();
+        assert!(output.text().to_lowercase().contains("fail"), "{output:?}");
+    }
+    as_viewer("block k").code(78);
+}
+
 #[test]
 fn an_account_that_can_only_look() {
-    let grants = recipe_in(include_str!("../../../SECURITY.md"), "At a glance");
-    let statements = |sql: &str, viewer: &str| {
-        let sql = sql
-            .replace("viewer", viewer)
-            .replace("PASSWORD'", &format!("{PASSWORD}'"));
-        let statements = sql.lines().filter_map(|line| line.split_once(';'));
-        Vec::from_iter(statements.map(|(statement, _)| statement.to_owned()))
-    };
-    let looks = |store: &TestStore<'_>, url: String| {
-        store
-            .run("k")
-            .args(["--every", "1h"])
-            .job("exit 3")
-            .run()
-            .code(3);
-        let as_viewer = |words: &str| {
-            store
-                .shell(&format!("dblock {words}"))
-                .env("DBLOCK_URL", &url)
-                .run()
-        };
-        for command in ["status", "history", "history k", "metrics k"] {
-            let output = as_viewer(command).code(0).quiet();
-            assert!(output.text().to_lowercase().contains("fail"), "{output:?}");
-        }
-        as_viewer("block k").code(78);
-    };
-
-    let mysql = TestStore::on_one_server();
-    let database = mysql.database();
+    let store = TestStore::on_one_server();
+    let database = store.database();
     let viewer = format!("{}_viewer", database.user());
-    for statement in statements(&grants[0].replace("ops", database.name()), &viewer) {
+    for statement in grants_for_a_viewer(0, &viewer) {
+        let statement = statement.replace("ops", database.name());
         database.server().execute(&statement);
     }
-    looks(&mysql, database.url().replace(database.user(), &viewer));
+    assert_can_only_look(&store, &database.url().replace(database.user(), &viewer));
+}
 
-    let postgres = TestStore::postgres();
-    let database = postgres.pg();
+#[test]
+fn an_account_that_can_only_look_with_postgres() {
+    let store = TestStore::postgres();
+    let database = store.pg();
     let viewer = format!("{}_viewer", database.user());
-    for statement in statements(grants[1], &viewer) {
+    for statement in grants_for_a_viewer(1, &viewer) {
         database.query(&statement);
     }
-    looks(&postgres, database.url().replace(database.user(), &viewer));
+    assert_can_only_look(&store, &database.url().replace(database.user(), &viewer));
 }

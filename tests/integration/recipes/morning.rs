@@ -6,6 +6,7 @@ use std::fs;
 use super::{Host, configuration_in, standard_entry};
 use crate::support::dblock::Dblock;
 use crate::support::faketime::FalseClock;
+use crate::support::host_names::on_host;
 
 /// Tuesday, 5 January 2027, at 02:00 UTC.
 const NIGHT: i64 = 1_799_114_400;
@@ -37,8 +38,8 @@ impl Morning {
 
     /// Returns a command on a host that has the programs in /opt.
     pub(super) fn on(&self, name: &str, command: &str) -> Dblock {
-        let set_up = format!("hostname {name}; mount --bind . /opt; cd /srv");
-        let script = format!("exec unshare -rum sh -c '{set_up}; eval \"$COMMAND\"'");
+        let inside = "mount --bind . /opt; cd /srv; eval \"$COMMAND\"";
+        let script = format!("exec {} unshare --mount sh -c '{inside}'", on_host(name));
         let call = self.host.call(&script).env("COMMAND", command);
         let call = call.env("HOME", self.host.store.file("")).env("TZ", "UTC");
         self.clock.on_the_host_of(call.env_remove("DBLOCK_URL"))

@@ -106,7 +106,7 @@ fn two_versions_do_not_migrate_at_once() {
 }
 
 #[test]
-fn next_migration_waits_for_the_statement_of_a_killed_one() {
+fn next_migration_waits_for_the_statement_of_a_killed_one_with_postgres() {
     let (host, database) = (Host::new(&[]), Database::new(Postgres::shared()));
     let psql = Postgres::program("psql");
     let login = format!("exec {} {} \"$@\"", psql.display(), database.url());

@@ -5,6 +5,7 @@ use nix::sys::signal::Signal;
 use super::morning::Morning;
 use super::screen::{is_like, session};
 use super::{Host, administrator, recipe_in};
+use crate::support::host_names::may_name_hosts;
 use crate::support::postgres::{Postgres, SUPERUSER};
 use crate::support::server::Server;
 use crate::support::store::TestStore;
@@ -39,6 +40,10 @@ fn assert_shown_as_written(morning: &Morning, task: &str) {
 
 #[test]
 fn each_answer_shows_what_its_command_prints() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let morning = Morning::after_a_failure();
     // Whether this table has the column WAITED depends on the machine's speed.
     let (commands, shown) = session(recipe_in(PAGE, "What has run")[0]);
@@ -57,6 +62,10 @@ fn each_answer_shows_what_its_command_prints() {
 
 #[test]
 fn a_failed_job_runs_again_once_by_its_suggested_command_and_then_by_hand() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let morning = Morning::after_a_failure();
     morning.host.program("report.sh", "");
     let [suggested, by_hand] = recipe_in(PAGE, "Run it again")[..] else {
@@ -102,6 +111,10 @@ fn options_of_other_programs_get_a_hint() {
 
 #[test]
 fn a_wait_for_a_lock_names_its_holder() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let morning = Morning::after_a_failure();
     let gate = morning.host.store.gate();
     morning
@@ -121,6 +134,10 @@ fn a_wait_for_a_lock_names_its_holder() {
 
 #[test]
 fn a_host_is_rebooted_only_after_its_jobs_have_ended() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let host = Host::new(&["systemctl", "reboot"]);
     host.program("sudo", "#!/bin/sh\nexec \"$@\"");
     let gate = host.store.gate();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dblock::store::{Endpoint, Limits};
 
-use super::logins::{MARIADB_LOGINS, account, mariadb_with};
+use super::logins::{MARIADB_LOGINS, account, mariadb_without_tls};
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
@@ -17,7 +17,7 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, wait};
 #[test]
 fn timing_a_mariadb_without_tls_sees_one_connection_a_run() {
     const RUNS: usize = 100;
-    let server = mariadb_with(&[]);
+    let server = mariadb_without_tls();
     let database = Database::new(&server);
     database.init();
     let proxy = Proxy::start(server.port());
@@ -71,7 +71,7 @@ fn look(endpoint: &dyn Endpoint) {
 #[test]
 #[ignore = "takes a while, and tests/soak runs it"]
 fn each_of_4000_logins_by_ed25519_works() {
-    let server = mariadb_with(&[]);
+    let server = mariadb_without_tls();
     let database = Database::new(&server);
     database.init();
     account(&server, &database, "curve", &MARIADB_LOGINS[1]);

@@ -84,12 +84,19 @@ fn assert_success_is_recorded(store: &TestStore<'_>) {
     assert!(held.is_empty(), "{held:?}");
 }
 
+fn assert_success_outlasts_a_refused_row(store: &TestStore) {
+    store.query("ALTER TABLE dblock_history ADD CONSTRAINT never CHECK (pid = 0)");
+    assert_success_is_recorded(store);
+}
+
 #[test]
 fn a_history_that_refuses_its_row_does_not_undo_a_success() {
-    for store in [TestStore::on_server(), TestStore::postgres()] {
-        store.query("ALTER TABLE dblock_history ADD CONSTRAINT never CHECK (pid = 0)");
-        assert_success_is_recorded(&store);
-    }
+    assert_success_outlasts_a_refused_row(&TestStore::on_server());
+}
+
+#[test]
+fn a_history_that_refuses_its_row_does_not_undo_a_success_with_postgres() {
+    assert_success_outlasts_a_refused_row(&TestStore::postgres());
 }
 
 /// Locks the history as a backup does, until the returned connection is dropped.

@@ -261,7 +261,7 @@ fn an_etcd_that_is_killed_again_and_again() {
 }
 
 #[test]
-#[ignore = "takes a minute or more; see docs/development/testing.md"]
+#[ignore = "takes a minute, and tests/soak runs it"]
 fn members_of_a_cluster_that_are_killed_in_turn() {
     let cluster = Etcd::cluster();
     let hosts = cluster

@@ -2,7 +2,6 @@
 //! run.
 
 use crate::commands::doctor::doctor;
-use crate::support::assert_in_time;
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::ports::free_port;
@@ -70,10 +69,7 @@ const ADDED: [&str; 4] = ["details", "directory", "due", "output"];
 
 /// Returns the doctor's finding about the tables.
 fn schema_finding(store: &TestStore) -> serde_json::Value {
-    let output = doctor(&store.url()).run();
-    let is_slow = output.text().contains("the server answers slowly");
-    assert_in_time!(!is_slow, "doctor has found the server slow");
-    let findings = output.code(0).json();
+    let findings = doctor(&store.url()).run().code(0).json();
     let mut findings = findings.as_array().expect("an array").iter();
     let found = findings.find(|finding| finding["check"] == "schema");
     found.expect("a finding about the tables").clone()
@@ -136,7 +132,7 @@ fn an_account_that_does_not_own_the_tables_gets_the_statements_for_postgres() {
 }
 
 #[test]
-fn doctor_prints_the_statement_for_a_missing_index() {
+fn doctor_prints_the_statement_for_a_missing_index_with_postgres() {
     let store = TestStore::postgres();
     store.pg().query("DROP INDEX dblock.history_key");
     let finding = schema_finding(&store);

@@ -1,7 +1,7 @@
 //! A throwaway Debian host with a real cron, Ansible, Puppet and whenever. Needs root.
 //!
 //! It has its own name and processes, and a private copy of this machine's files. It shares the
-//! network, and so reaches the tests' servers on the loopback interface.
+//! tests' network namespace with their servers. `tests/isolate` gives that nothing but loopback.
 
 use std::env;
 use std::path::Path;
@@ -39,6 +39,11 @@ mount -t tmpfs none /tmp
 : >/etc/crontab
 echo "127.0.0.1 localhost $name" >/etc/hosts
 
+# On a virtual machine, Facter would ask the cloud's metadata address for these. Puppet uses Facter,
+# and Ansible calls it.
+mkdir -p /etc/facter
+echo 'facts: {blocklist: [EC2, GCE, az_metadata, cloud]}' >/etc/facter/facter.conf
+
 # What the installation of the packages would have done.
 groupadd --force --system crontab
 install -d -m 1730 -g crontab /var/spool/cron/crontabs
@@ -58,6 +63,19 @@ echo ready
 sleep 600 & wait
 "#;
 
+/// Some kernels add idle tunnels to each namespace, so this lists only the interfaces that are up.
+const LIST_INTERFACES: &str = "ip -brief link show up";
+
+/// Runs [`LIST_INTERFACES`], and returns their names.
+fn interfaces(listing: Dblock) -> Vec<String> {
+    let output = listing.run().code(0);
+    let names = output
+        .text()
+        .lines()
+        .filter_map(|line| line.split(' ').next());
+    names.map(str::to_owned).collect()
+}
+
 /// A running host with the user `deploy`. Its cron has yet to be started.
 pub(crate) struct CronHost {
     init: Running,
@@ -71,6 +89,10 @@ impl CronHost {
             return Err("only root can make a host");
         }
         let tools = env::var_os(TOOLS).ok_or("'tests/run deploying' fetches the tools")?;
+        // Nobody knows all that Ansible and Puppet would ask of a network.
+        if interfaces(Dblock::shell(LIST_INTERFACES)) != ["lo"] {
+            return Err("the tests have no network namespace with only loopback");
+        }
 
         let mut init = Dblock::program("unshare")
             .args(["--mount", "--uts", "--pid", "--fork", "--kill-child"])
@@ -81,7 +103,10 @@ impl CronHost {
             .env("PATH", "/usr/sbin:/usr/bin")
             .start();
         assert_eq!(init.lines(1), ["ready"]);
-        Ok(Self { init })
+
+        let host = Self { init };
+        assert_eq!(interfaces(host.shell("root", LIST_INTERFACES)), ["lo"]);
+        Ok(host)
     }
 
     /// Returns the words that run a command on this host.

@@ -13,8 +13,11 @@ use tempfile::TempDir;
 use super::running::Running;
 use super::{PASSWORD, assert_in_time, cleanup};
 
-/// Path of the program under test.
-pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_dblock");
+/// Path of the program under test. `tests/long` also builds the tests for an optimised one.
+pub(crate) const PROGRAM: &str = match option_env!("DBLOCK_TEST_PROGRAM") {
+    Some(path) => path,
+    None => env!("CARGO_BIN_EXE_dblock"),
+};
 
 /// A call of dblock, or of a script around it, that has not been made yet.
 ///
@@ -280,12 +283,23 @@ impl Output {
     #[track_caller]
     pub(crate) fn code(self, expected: i32) -> Self {
         let as_expected = self.status.code() == Some(expected);
+        if expected == 0 && !as_expected {
+            self.assert_doctor_was_not_slow();
+        }
         assert!(
             as_expected,
             "{} and not {expected} of {}",
             self.status, self.facts
         );
         self
+    }
+
+    /// Lets `tests/run` retry the test if `doctor` has found the store slow. It does so after half a
+    /// second, which a busy machine can cause.
+    #[track_caller]
+    pub(crate) fn assert_doctor_was_not_slow(&self) {
+        let is_slow = String::from_utf8_lossy(&self.stdout).contains(" answers slowly");
+        assert_in_time!(!is_slow, "doctor has found the store slow: {}", self.facts);
     }
 
     /// Returns how the process ended.

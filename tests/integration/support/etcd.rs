@@ -10,6 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use super::daemon::Daemon;
+use super::further_stores::assert_test_names;
 use super::ports::free_port;
 use super::wait;
 
@@ -60,6 +61,8 @@ impl Etcd {
 
     /// Starts one of several members, each of which has a name and a peer port.
     fn member(name: &str, port: u16, members: &[(&str, u16)], flags: &[&str]) -> Self {
+        assert_test_names("etcd");
+
         let url = |port: u16| format!("http://127.0.0.1:{port}");
         let own = members.iter().find(|(member, _)| *member == name);
         let [clients, peers] = [port, own.expect("a member").1].map(url);

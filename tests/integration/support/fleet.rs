@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use super::dblock::{Dblock, Output};
 use super::etcd::Etcd;
 use super::faketime::FalseClock;
+use super::host_names::on_host;
 use super::jobs::quoted;
 use super::redis::{Redis, quorum};
 use super::running::Running;
@@ -179,7 +180,7 @@ impl<'server> Fleet<'server> {
 
     /// Starts `dblock run` on a host of that name, and returns what cron would mail and the output.
     pub(crate) fn on_host(&self, host: &str, options_and_job: &str) -> Output {
-        let named = format!("unshare -ru sh -c 'hostname {host} && exec \"$@\"' -");
+        let named = on_host(host);
         let line = format!("{named} dblock run --key $K {options_and_job}");
         self.shell(&line).run().code(0)
     }
@@ -223,7 +224,7 @@ impl<'server> Fleet<'server> {
 
     /// Returns a command on a host that has its own name, and keeps its files between commands.
     pub(crate) fn shell_on(&self, host: &str, command: &str) -> Dblock {
-        let named = format!("unshare -ru sh -c 'hostname {host} && exec \"$@\"' - {command}");
+        let named = format!("{} {command}", on_host(host));
         self.shell(&named)
             .env("XDG_STATE_HOME", self.store.file(host))
     }

@@ -12,6 +12,8 @@ pub(crate) mod faketime;
 pub(crate) mod faulty;
 pub(crate) mod fleet;
 pub(crate) mod frozen;
+pub(crate) mod further_stores;
+pub(crate) mod host_names;
 pub(crate) mod jobs;
 pub(crate) mod kernel;
 pub(crate) mod mysql_proxy;

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use redis::{Cmd, Connection, FromRedisValue};
 
 use super::daemon::Daemon;
+use super::further_stores::assert_test_names;
 use super::ports::free_port;
 use super::{PASSWORD, wait};
 
@@ -32,6 +33,8 @@ impl Redis {
     /// Starts a server with flags such as `--appendonly yes`, one word each.
     #[track_caller]
     pub(crate) fn start(flags: &[&str]) -> Self {
+        assert_test_names("redis");
+
         let port = free_port();
         let number = port.to_string();
         let own = [

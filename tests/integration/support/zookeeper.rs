@@ -7,6 +7,7 @@ use std::ops::Deref;
 use std::time::{Duration, Instant};
 
 use super::daemon::Daemon;
+use super::further_stores::assert_test_names;
 use super::ports::free_port;
 use super::wait;
 
@@ -65,6 +66,8 @@ impl ZooKeeper {
     /// Starts a server with these lines in its configuration.
     #[track_caller]
     pub(crate) fn start_with(lines: &[&str]) -> Self {
+        assert_test_names("zookeeper");
+
         let port = free_port();
         let number = port.to_string();
         let own = ["sh", "-c", SERVER, "zookeeper", &number];

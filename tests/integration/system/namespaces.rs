@@ -15,11 +15,19 @@ use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::users::set_user_id_root;
 
+/// Returns whether the tests may make a pid namespace, and reports a skip if not.
+fn may_make_containers() -> bool {
+    let is_root = geteuid().is_root();
+    if !is_root {
+        skipped("only root can make a process namespace");
+    }
+    is_root
+}
+
 /// Returns a shell script that runs as init of a new pid namespace, with the test's directory in
 /// `$0`. Any processes that it leaves are killed.
 fn in_a_container(store: &TestStore<'_>, script: &str) -> Option<Dblock> {
-    if !geteuid().is_root() {
-        skipped("only root can make a process namespace");
+    if !may_make_containers() {
         return None;
     }
     // In a file, so that no command line holds what the script looks for.
@@ -56,6 +64,11 @@ fn timing_the_job_dies_when_dblock_is_killed_by_its_name() {
         "pkill -9 -f 'dblock run'",
         "ps ax -o pid,args | grep '[d]block run' | awk '{print $1}' | xargs kill -9",
     ];
+    // Only the test's own thread can report a skip.
+    if !may_make_containers() {
+        return;
+    }
+
     thread::scope(|scope| {
         for way in WAYS {
             scope.spawn(move || {
@@ -69,9 +82,7 @@ fn timing_the_job_dies_when_dblock_is_killed_by_its_name() {
                        cat "$0/left""#
                 );
                 for _ in 0..4 {
-                    let Some(call) = in_a_container(&store, &script) else {
-                        return;
-                    };
+                    let call = in_a_container(&store, &script).expect("a container");
                     let left = call.run();
                     assert_promise!(left.stdout.is_empty(), "{way}: {left:?}");
                     fs::remove_dir_all(store.file("files")).expect("the folder is there");

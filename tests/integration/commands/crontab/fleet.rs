@@ -9,6 +9,7 @@ use rustix::fs::{XattrFlags, getxattr, setxattr};
 use super::install::{ALERT, Host, INSTALL, OUTPUT, PREFER, answer};
 use crate::support::PASSWORD;
 use crate::support::dblock::PROGRAM;
+use crate::support::host_names::{may_name_hosts, on_host};
 use crate::support::pty::Terminal;
 use crate::support::store::TestStore;
 
@@ -34,13 +35,15 @@ fn on_server(crontab: &str, settings: &str) -> Host {
 
 /// Starts the dialogue under another host name.
 fn install_on(host: &Host, name: &str) -> Terminal {
-    host.type_in(&format!(
-        "unshare -ru sh -c 'hostname {name} && dblock crontab --install'"
-    ))
+    host.type_in(&format!("{} dblock crontab --install", on_host(name)))
 }
 
 #[test]
 fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let host = on_server(CRONTAB, "");
     let first = [
         (ONE, "3"),
@@ -95,6 +98,10 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
 
 #[test]
 fn yes_takes_the_answers_on_where_each_job_runs_and_no_others() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let host = on_server(CRONTAB, "");
     let unusual = [
         (ONE, "3"),
@@ -108,8 +115,7 @@ fn yes_takes_the_answers_on_where_each_job_runs_and_no_others() {
     ];
     assert_eq!(answer(install_on(&host, "web-1"), &unusual), 0);
     let install_unattended = |name: &str| {
-        let install =
-            format!("unshare -ru sh -c 'hostname {name} && dblock crontab --install --yes'");
+        let install = format!("{} dblock crontab --install --yes", on_host(name));
         host.shell(&install).run().code(0)
     };
 
@@ -130,6 +136,10 @@ fn yes_takes_the_answers_on_where_each_job_runs_and_no_others() {
 
 #[test]
 fn yes_takes_the_answers_even_if_one_of_the_hosts_would_lock_no_job() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let to_one = [
         ("[EVERY/one] ", "one"),
         (RERUN, ""),
@@ -147,7 +157,8 @@ fn yes_takes_the_answers_even_if_one_of_the_hosts_would_lock_no_job() {
         assert_eq!(answer(install_on(&host, "web-1"), answers), 0);
 
         host.write("installed", crontab, 0o600);
-        host.install("--yes").code(0);
+        let install = format!("{} dblock crontab --install --yes", on_host("web-2"));
+        host.shell(&install).run().code(0);
 
         assert_eq!(host.read("installed").contains(" run --every "), is_locked);
     }
@@ -155,6 +166,10 @@ fn yes_takes_the_answers_even_if_one_of_the_hosts_would_lock_no_job() {
 
 #[test]
 fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let invoices = "*/5 * * * * /opt/invoices.sh\n";
     let host = on_server(invoices, "");
     let all = |last| {
@@ -187,6 +202,10 @@ fn answers_are_taken_only_for_the_same_jobs_and_while_their_host_stands_by_them(
 
 #[test]
 fn the_dialogue_proposes_nothing_that_the_settings_or_the_crontab_have() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let host = on_server(
         "0 2 * * * /opt/dump.sh\n*/5 * * * * dblock alert\n",
         "[run]\nttl = '1m'\nprefer = 'web-2'\nkeep-output = false",

@@ -293,7 +293,7 @@ fn check_fails_for_exactly_the_lines_that_exit_with_64() {
 }
 
 #[test]
-fn converted_job_keeps_its_password_and_its_shell() {
+fn converted_job_keeps_its_password_and_its_shell_with_postgres() {
     let store = TestStore::postgres();
     let job = store.file("dump");
     fs::write(

@@ -4,7 +4,7 @@ use super::*;
 
 on_one_store!(
     status_check_names_the_problem,
-    figures_are_printed_for_prometheus
+    figures_are_printed_as_metrics
 );
 
 fn status_check_names_the_problem(store: &TestStore) {
@@ -61,7 +61,7 @@ fn status_check_names_the_problem(store: &TestStore) {
     });
 }
 
-fn figures_are_printed_for_prometheus(store: &TestStore) {
+fn figures_are_printed_as_metrics(store: &TestStore) {
     let figures = |options: &[&str]| {
         let metrics = store.dblock().arg("metrics").args(options);
         metrics.run().code(0).quiet().text().to_owned()

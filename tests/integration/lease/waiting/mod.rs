@@ -17,6 +17,7 @@ use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
 use serde_json::Value;
 
 use crate::support::dblock::Dblock;
+use crate::support::host_names::{may_name_hosts, on_host};
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
 use crate::support::pty::Terminal;
 use crate::support::server::Server;
@@ -243,12 +244,16 @@ fn a_terminal_shows_what_a_block_waits_for() {
 
 #[test]
 fn status_of_a_host_lists_its_waiters_only_as_text() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let store = TestStore::embedded();
     let gate = store.gate();
     let holder = store.run("k").hold(&gate.wait());
-    let on_web_1 = "exec unshare -ru sh -c 'hostname web-1 && exec \"$@\"' - dblock run";
+    let on_web_1 = on_host("web-1");
     let waiter = store
-        .shell(&format!("{on_web_1} -k k --wait -- true"))
+        .shell(&format!("exec {on_web_1} dblock run -k k --wait -- true"))
         .start();
     await_waiters(&store, 1);
     let status = |words: &str| {

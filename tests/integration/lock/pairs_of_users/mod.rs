@@ -214,12 +214,12 @@ macro_rules! on_one_server {
 }
 
 on_one_server!(on_sqlite: Sqlite, on_mariadb: MariaDb, with_a_row_lock: RowLock,
-    on_postgres: Postgres, with_a_session_lock: SessionLock, on_etcd: Etcd, on_redis: Redis,
+    on_postgres: Postgres, on_postgres_with_a_session_lock: SessionLock, on_etcd: Etcd, on_redis: Redis,
     on_zookeeper: ZooKeeper);
 
 #[test]
 #[ignore = "takes half a minute; use tests/matrix"]
-fn behind_pgbouncer() {
+fn on_postgres_behind_pgbouncer() {
     let store = TestStore::pooled(Mode::Transaction);
     Table::new(&[store.url()]).play();
 }

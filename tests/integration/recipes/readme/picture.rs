@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use crate::generated::{check, root};
 use crate::recipes::morning::Morning;
+use crate::support::host_names::may_name_hosts;
 
 /// The sizes in the picture, in pixels.
 const WIDTH: usize = 1220;
@@ -49,6 +50,10 @@ fn drawn(text: &str) -> String {
 
 #[test]
 fn the_picture_shows_what_status_prints() {
+    if !may_name_hosts() {
+        return;
+    }
+
     let text = format!("$ dblock status\n{}", status_after_a_failure());
     assert!(text.contains("report: FAILING"), "{text}");
     check(&root().join("docs/status.svg"), &drawn(&text));

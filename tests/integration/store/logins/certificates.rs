@@ -87,7 +87,7 @@ const CASES: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn each_is_accepted_or_refused_with_its_cause() {
+fn each_is_accepted_or_refused_with_its_cause_on_redis() {
     let folder = make();
     let port = free_port();
     let at = folder.path().display();

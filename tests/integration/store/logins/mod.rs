@@ -270,6 +270,12 @@ pub(super) fn mariadb_with(flags: &[&str]) -> Server {
     Server::start_with(&[&own, flags].concat())
 }
 
+/// Starts such a MariaDB that offers no TLS. From version 11.4 on, it would make a certificate for
+/// itself.
+pub(super) fn mariadb_without_tls() -> Server {
+    mariadb_with(&["--skip-ssl"])
+}
+
 /// Makes an account that may use the tables of a database.
 pub(super) fn account(server: &Server, database: &Database<'_>, name: &str, login: &Login) {
     let how = login.account.replace("{password}", PASSWORD);
@@ -425,7 +431,7 @@ fn check_snapshot(name: &str, table: &str) {
 #[test]
 fn every_way_into_mariadb() {
     let stage = Stage::mariadb();
-    let table = table(&stage, &mariadb_with(&[]), &MARIADB_LOGINS);
+    let table = table(&stage, &mariadb_without_tls(), &MARIADB_LOGINS);
     check_snapshot("mariadb", &table);
 }
 
@@ -532,7 +538,7 @@ fn a_reconnect_to_mysql_works_as_the_first_connection_did() {
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
-fn unknown_login_plugin_is_named() {
+fn unknown_login_plugin_is_named_on_mysql() {
     let server = Server::start_mysql(&[]);
     let database = Database::new(&server);
     let login = Login {

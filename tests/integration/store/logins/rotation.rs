@@ -225,7 +225,7 @@ fn on_etcd() {
 }
 
 #[test]
-fn failing_password_command_is_named_and_its_output_is_not_shown() {
+fn failing_password_command_is_named_and_its_output_is_not_shown_on_postgres() {
     let store = TestStore::postgres();
     let run = |script: &str| {
         let call = store.run("k").env_remove("DBLOCK_PASSWORD");
@@ -258,7 +258,7 @@ fn failing_password_command_is_named_and_its_output_is_not_shown() {
 }
 
 #[test]
-fn a_scheduled_start_outlasts_a_failing_password_command_but_not_a_wrong_password() {
+fn a_scheduled_start_outlasts_a_failing_password_command_but_not_a_wrong_password_on_postgres() {
     let store = TestStore::postgres();
     let run = |script: &str| {
         let call = store.run("k").env_remove("DBLOCK_PASSWORD");
@@ -294,7 +294,7 @@ fn one_signal_ends_a_run_whose_release_is_refused() {
 }
 
 #[test]
-fn password_from_a_pipe_is_read_once() {
+fn password_from_a_pipe_is_read_once_on_postgres() {
     let store = TestStore::postgres();
     let (url, proxy) = store.proxy();
     let gate = store.gate();

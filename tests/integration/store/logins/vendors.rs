@@ -234,7 +234,7 @@ fn compare(
 }
 
 #[test]
-fn slow_dblock_refuses_what_psql_refuses() {
+fn slow_dblock_refuses_what_psql_refuses_on_postgres() {
     let (folder, server) = (make(), Postgres::start());
     let database = postgres::Database::new(&server);
     let psql = || Dblock::program(Postgres::program("psql")).env("PGPASSWORD", PASSWORD);

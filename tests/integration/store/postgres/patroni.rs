@@ -92,7 +92,7 @@ fn leader(members: &[Member]) -> &Member {
 
 #[test]
 #[ignore = "tests/matrix patroni"]
-fn no_two_jobs_overlap_while_patroni_replaces_dead_primaries() {
+fn no_two_jobs_overlap_while_patroni_on_etcd_replaces_dead_primaries() {
     let etcd = Etcd::start(&[]);
     let members = [(); 3].map(|()| Member::start(&etcd));
     leader(&members);

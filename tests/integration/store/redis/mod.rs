@@ -591,7 +591,7 @@ fn independent_servers_that_are_killed_in_turn() {
 
 /// The old server comes back as a replica of the new one.
 #[test]
-#[ignore = "takes a minute or more; see docs/development/testing.md"]
+#[ignore = "takes a minute, and tests/soak runs it"]
 fn replicas_that_take_over_again_and_again() {
     let first = Redis::start(&[]);
     let second = replica_of(&first);

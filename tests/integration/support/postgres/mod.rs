@@ -14,6 +14,7 @@ use std::sync::LazyLock;
 use super::certificates::Certificate;
 use super::cleanup::Shell;
 use super::faketime::FalseClock;
+use super::further_stores::assert_test_names;
 use super::ports::free_port;
 use super::process::Process;
 use super::server::Rows;
@@ -135,6 +136,7 @@ impl Postgres {
     #[track_caller]
     pub(crate) fn shared() -> &'static Self {
         static SHARED: LazyLock<Postgres> = LazyLock::new(|| Postgres::start_shared(&[]));
+        assert_test_names("postgres");
         &SHARED
     }
 
@@ -282,6 +284,8 @@ impl Postgres {
     /// Returns the path of one of PostgreSQL's programs, such as `psql`.
     #[track_caller]
     pub(crate) fn program(name: &str) -> PathBuf {
+        assert_test_names("postgres");
+
         let root = env::var_os("DBLOCK_TEST_POSTGRES");
         let root = root.expect("DBLOCK_TEST_POSTGRES is not set; use tests/run");
         Path::new(&root).join("bin").join(name)
