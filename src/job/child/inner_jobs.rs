@@ -17,16 +17,27 @@ pub(in crate::job) const SPARE_NAME: &CStr = c"lock-spare";
 pub(in crate::job) const GUARD_NAME: &CStr = c"lock-guard";
 
 /// Returns the processes of a tree to which an inner dblock will pass a signal on. In doubt, a process
-/// is left out, and so may get the signal from both.
-pub(super) fn processes(tree: &[Entry], sig: Sig) -> HashSet<Pid> {
+/// is left out, and so may get the signal from both. `was_signalled` says which processes have been sent
+/// the signal already.
+pub(super) fn processes(
+    tree: &[Entry],
+    sig: Sig,
+    was_signalled: impl Fn(&Entry) -> bool,
+) -> HashSet<Pid> {
     let by_pid: HashMap<Pid, &Entry> = tree.iter().map(|entry| (entry.pid, entry)).collect();
 
     // Parents come before their children, which inherit the guard.
     let mut guards = HashMap::new();
     let mut found = HashSet::new();
     for entry in tree {
+        let own = match guard_and_dblock_above(entry, &by_pid) {
+            Some((guard, dblock)) if receives(dblock, sig, was_signalled(dblock)) => {
+                SignalAccess::of(guard.pid)
+            }
+            _ => None,
+        };
         let inherited = guards.get(&entry.parent).copied();
-        let Some(guard) = guard_that_passes_on(entry, sig, &by_pid).or(inherited) else {
+        let Some(guard) = own.or(inherited) else {
             continue;
         };
         guards.insert(entry.pid, guard);
@@ -39,20 +50,26 @@ pub(super) fn processes(tree: &[Entry], sig: Sig) -> HashSet<Pid> {
     found
 }
 
-/// Returns the guard above a job's first process, if that guard's dblock will receive the signal.
-fn guard_that_passes_on(
+/// Returns the guard and the dblock of a job, if this is its first process.
+fn guard_and_dblock_above<'a>(
     job: &Entry,
-    sig: Sig,
-    by_pid: &HashMap<Pid, &Entry>,
-) -> Option<SignalAccess> {
+    by_pid: &HashMap<Pid, &'a Entry>,
+) -> Option<(&'a Entry, &'a Entry)> {
     let parent = |entry: &Entry| by_pid.get(&entry.parent).copied();
     let guard = parent(job).filter(|it| it.has_name(GUARD_NAME))?;
     let spare = parent(guard).filter(|it| it.has_name(SPARE_NAME))?;
-    let dblock = parent(spare)?;
+    Some((guard, parent(spare)?))
+}
 
-    // Its caller may have had it ignore the signal, as nohup(1) does, or block it.
-    if !dblock.catches(sig.number()) || SignalAccess::of(dblock.pid)?.blocks(sig.number()) {
-        return None;
-    }
-    SignalAccess::of(guard.pid)
+/// Returns whether a signal reaches a dblock's handler. Its caller may have had it ignore the
+/// signal, as nohup(1) does, or block it.
+fn receives(dblock: &Entry, sig: Sig, was_signalled: bool) -> bool {
+    let Some(access) = SignalAccess::of(dblock.pid) else {
+        return false;
+    };
+
+    // A signal that was sent and is no longer pending has arrived. If it is still blocked, its
+    // handler is running at this moment.
+    let has_arrived = was_signalled && !access.has_pending(sig.number());
+    dblock.catches(sig.number()) && (has_arrived || !access.blocks(sig.number()))
 }

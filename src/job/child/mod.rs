@@ -178,17 +178,20 @@ impl Job {
         stop_signals: &[Sig],
         asked: &HashSet<Pid>,
     ) {
-        let not_asked = tree.iter().filter(|entry| !asked.contains(&entry.pid));
+        let was_signalled =
+            |entry: &Entry| entry.group == self.leader || asked.contains(&entry.pid);
         for sig in stop_signals {
-            let inner_jobs = inner_jobs::processes(tree, *sig);
-            let strays = not_asked
-                .clone()
-                .filter(|entry| entry.group != self.leader && !inner_jobs.contains(&entry.pid));
+            let inner_jobs = inner_jobs::processes(tree, *sig, was_signalled);
+            let strays = tree
+                .iter()
+                .filter(|entry| !was_signalled(entry) && !inner_jobs.contains(&entry.pid));
             processes::signal_all(strays, sig.number());
         }
 
         // A stopped process receives only SIGKILL until it is continued.
-        let stopped: Vec<Entry> = not_asked
+        let stopped: Vec<Entry> = tree
+            .iter()
+            .filter(|entry| !asked.contains(&entry.pid))
             .filter_map(Entry::again)
             .filter(Entry::is_stopped)
             .collect();

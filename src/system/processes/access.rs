@@ -17,6 +17,8 @@ pub(crate) struct SignalAccess {
     capabilities: u64,
     /// One bit for each signal that the first thread blocks.
     blocked_signals: u64,
+    /// One bit for each signal that was sent to the process, and that no thread has taken yet.
+    pending_signals: u64,
 }
 
 impl SignalAccess {
@@ -33,6 +35,7 @@ impl SignalAccess {
             saved_user: users.next()?.parse().ok()?,
             capabilities: u64::from_str_radix(value(&status, "CapEff:")?, 16).ok()?,
             blocked_signals: u64::from_str_radix(value(&status, "SigBlk:")?, 16).ok()?,
+            pending_signals: u64::from_str_radix(value(&status, "ShdPnd:")?, 16).ok()?,
         })
     }
 
@@ -43,8 +46,13 @@ impl SignalAccess {
         is_privileged || own.contains(&target.real_user) || own.contains(&target.saved_user)
     }
 
+    /// Also returns `true` while the signal's handler runs, because the kernel blocks it meanwhile.
     pub(crate) fn blocks(&self, number: i32) -> bool {
         self.blocked_signals & (1 << (number - 1)) != 0
+    }
+
+    pub(crate) fn has_pending(&self, number: i32) -> bool {
+        self.pending_signals & (1 << (number - 1)) != 0
     }
 }
 

@@ -5,6 +5,7 @@ use std::fs;
 use nix::sys::signal::Signal::{SIGHUP, SIGKILL, SIGSTOP, SIGTERM};
 
 use crate::support::dblock::{Dblock, PROGRAM};
+use crate::support::kernel::compile;
 use crate::support::running::Running;
 use crate::support::skip::skipped;
 use crate::support::store::TestStore;
@@ -155,6 +156,87 @@ fn the_outer_dblock_signals_if_the_inner_one_blocks_the_signal() {
     let block = "perl -MPOSIX -e 'sigprocmask SIG_BLOCK, POSIX::SigSet->new(SIGTERM); exec @ARGV'";
     let inner = format!("{block} dblock run --url {} --key inner --", store.url());
     assert_inner_job_is_asked_to_stop(&store, &inner);
+}
+
+#[test]
+fn the_outer_dblock_signals_if_an_inner_one_outside_its_group_blocks_the_signal() {
+    let store = TestStore::embedded();
+    let block = "perl -MPOSIX -e 'sigprocmask SIG_BLOCK, POSIX::SigSet->new(SIGTERM); exec @ARGV'";
+    let url = store.url();
+    let inner = format!("setsid --fork --wait {block} dblock run --url {url} --key inner --");
+    assert_inner_job_is_asked_to_stop(&store, &inner);
+}
+
+/// Makes the outer dblock look at the inner one while that is in its handler for SIGTERM. The two
+/// wait for each other by files in the working directory.
+const MEET_IN_THE_HANDLER: &str = r#"
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static void await(const char *file) {
+    for (int tries = 0; tries < 2000 && access(file, F_OK); tries++) usleep(10000);
+}
+
+static struct sigaction original;
+
+static void slow_handler(int number, siginfo_t *info, void *context) {
+    close(creat("in-handler", 0600));
+    await("decided");
+    original.sa_sigaction(number, info, context);
+}
+
+int sigaction(int number, const struct sigaction *action, struct sigaction *old) {
+    int (*real)(int, const struct sigaction *, struct sigaction *) = dlsym(RTLD_NEXT, "sigaction");
+    if (!getenv("IS_INNER") || number != SIGTERM || !action || !(action->sa_flags & SA_SIGINFO))
+        return real(number, action, old);
+
+    struct sigaction slow = original = *action;
+    slow.sa_sigaction = slow_handler;
+    return real(number, &slow, old);
+}
+
+int kill(pid_t pid, int number) {
+    int (*real)(pid_t, int) = dlsym(RTLD_NEXT, "kill");
+    int result = real(pid, number);
+    if (!getenv("IS_INNER") && pid < 0 && number == SIGTERM) await("in-handler");
+    return result;
+}
+"#;
+
+#[test]
+fn a_job_gets_one_signal_although_the_inner_dblock_is_in_its_handler() {
+    let store = TestStore::embedded();
+    let library = store.file("meet.so");
+    compile(MEET_IN_THE_HANDLER, &["-shared", "-fPIC", "-ldl"], &library);
+
+    // The outer dblock signals this process right after it has decided about the inner job.
+    let bystander =
+        r#"$| = 1; $SIG{TERM} = sub { open F, ">decided"; exit }; print "$$\n"; sleep 60"#;
+    let job = r#"$| = 1; $SIG{TERM} = sub { print "TERM\n"; $stop = 1 }; print "$$\n";
+        for (1 .. 6000) { last if $stop; select undef, undef, undef, 0.01 }
+        select undef, undef, undef, 0.01 for 1 .. 50"#;
+    let mut running = store
+        .run("outer")
+        .args(["--pass-credentials", "--kill-after", "1m"])
+        .job(
+            "setsid perl -e \"$BYSTANDER\" &
+             IS_INNER=1 exec dblock run --key inner -- env -u LD_PRELOAD perl -e \"$JOB\"",
+        )
+        .env("LD_PRELOAD", library)
+        .env("BYSTANDER", bystander)
+        .env("JOB", job)
+        .cwd(&store.file(""))
+        .start();
+    running.processes(2);
+
+    running.signal(SIGTERM);
+    let output = running.wait().code(0);
+    assert!(store.file("in-handler").exists() && store.file("decided").exists());
+    assert_eq!(output.text().matches("TERM").count(), 1, "{output:?}");
 }
 
 #[test]
