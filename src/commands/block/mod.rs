@@ -16,7 +16,7 @@ use crate::cli::{BlockOptions, KeyOnlyArgs, WithPattern};
 use crate::config;
 use crate::crontab;
 use crate::exit::{Exit, Status};
-use crate::lock::{Claimant, Holder, Key, Kind, State};
+use crate::lock::{Claimant, Ends, Holder, Key, Kind, Query, State};
 use crate::output::text::some_of;
 use crate::output::{self, Console, on_key};
 use crate::records::Ledger;
@@ -51,10 +51,15 @@ pub(super) fn block(mut session: Session, args: &WithPattern<BlockOptions>) -> R
     // `block report --wait` would exit with 0 while `report-93ae` still runs, and a deployment would
     // take that for the end of the job.
     if let Ok(Some(meant)) = running_job_with_name(&mut session, key) {
-        console.warn(&format_args!(
+        let text = format!(
             "\"{meant}\" is running, and is not blocked; if you mean that job, use its whole key"
-        ));
-        return Ok(Status::NotHeld.into());
+        );
+        // Without a history, an idle job without a schedule looks just as unknown.
+        if has_history(&mut session, key) {
+            console.warn(&text);
+            return Ok(Status::NotHeld.into());
+        }
+        console.notice(&text);
     }
     wait::until_free(&mut session, &[key], limit)
 }
@@ -75,6 +80,13 @@ fn running_job_with_name(session: &mut Session, name: &Key) -> Result<Option<Key
         }
     }
     Ok(None)
+}
+
+/// Returns whether the history is on, and this account can read it.
+fn has_history(session: &mut Session, key: &Key) -> bool {
+    let last = Query::last(key, Ends::All);
+    session.settings().is_ok_and(|settings| settings.history)
+        && session.ask(|store| store.history(&last)).is_ok()
 }
 
 pub(super) fn unblock(

@@ -2,6 +2,7 @@
 
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet};
 use crate::support::host_names::may_name_hosts;
+use crate::support::redis::Redis;
 use crate::support::store::TestStore;
 use crate::support::wait;
 
@@ -265,4 +266,44 @@ fn wait_fails_if_a_job_runs_under_the_same_name_with_a_checksum() {
     running.wait().code(0);
     unscheduled.wait().code(0);
     block("report").code(0);
+}
+
+/// Blocks `backup`, which is idle and has no schedule, while `backup-3306` runs.
+fn assert_wait_only_names_the_other_job(fleet: &Fleet, options: &str) {
+    let gate = fleet.store.gate();
+    let other = fleet.shell(&format!(
+        "dblock run --key backup-3306 --every 1h {options} \"$@\""
+    ));
+    let running = other.arg("sh").hold(&gate.wait());
+
+    let block = format!("block backup --for 2h --wait 30m {options}");
+    fleet
+        .dblock(&block)
+        .code(0)
+        .says(&["\"backup-3306\" is running"]);
+    fleet.dblock(&format!("{block} --quiet")).code(0).quiet();
+
+    gate.open();
+    running.wait().code(0);
+}
+
+#[test]
+fn wait_goes_on_beside_a_longer_key_with_redis() {
+    let server = Redis::start(&[]);
+    assert_wait_only_names_the_other_job(&Fleet::at_url(server.url(0)), "");
+}
+
+#[test]
+fn wait_goes_on_beside_a_longer_key_if_the_history_is_off() {
+    let fleet = Fleet::embedded();
+    let config = fleet.store.file("config.toml");
+    std::fs::write(&config, "history = false\n").expect("a file");
+    assert_wait_only_names_the_other_job(&fleet, &format!("--config {}", config.display()));
+}
+
+#[test]
+fn wait_goes_on_beside_a_longer_key_if_the_history_is_missing() {
+    let fleet = Fleet::on_server();
+    fleet.store.query("DROP TABLE dblock_history");
+    assert_wait_only_names_the_other_job(&fleet, "");
 }
