@@ -76,8 +76,8 @@ impl KeyCondition {
         })
     }
 
-    /// Leaves a frequent job undecided after one due time without a start, until the next due time is
-    /// past its grace too. A short restart of the store costs such a start, and no round sees it.
+    /// Leaves a frequent job undecided after one due time without a start, until the next due time and
+    /// the same grace have passed. A short restart of the store costs such a start, and no round sees it.
     pub(super) fn unless_next_start_is_near(self, facts: Facts<'_>) -> Self {
         let (Self::Firing(alert), Some(schedule)) = (&self, facts.schedule) else {
             return self;
@@ -86,7 +86,10 @@ impl KeyCondition {
         let job = &schedule.job;
         let lost = job.due_at();
         let period = job.next_due(lost).since(lost);
-        if period > NEXT_START || job.was_due_after(lost) {
+        // The next due time's own grace can be far longer: with `*/5 9-17 * * *`, that of 17:55
+        // follows from the whole night.
+        let has_waited = job.now.since(lost) > period + job.grace(lost) || job.was_due_after(lost);
+        if period > NEXT_START || has_waited {
             return self;
         }
 

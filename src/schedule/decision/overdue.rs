@@ -226,7 +226,7 @@ impl ScheduledJob {
         self.records.grace().is_some() && self.grace(due) >= self.period(due) * 2
     }
 
-    pub(in crate::schedule) fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
+    pub(crate) fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
         match (self.records.grace(), &self.calendar) {
             (Some(given), _) => given,
             (None, Some(_)) => default_grace(self.period(due)),

@@ -802,6 +802,21 @@ fn one_lost_start_of_a_frequent_job_is_a_warning_and_two_are_a_page() {
 }
 
 #[test]
+fn the_last_two_starts_of_the_day_are_paged_as_soon_as_any_others() {
+    const OFFICE_HOURS: &str = "--every '*/5 9-17 * * *'";
+    if !may_name_hosts() {
+        return;
+    }
+
+    let site = Site::new();
+    site.run("01-04 17:40", OFFICE_HOURS);
+    site.run("01-04 17:45", OFFICE_HOURS);
+
+    assert_eq!(site.kinds("01-04 17:56"), NOTHING);
+    site.only("01-04 17:57", "trouble critical job");
+}
+
+#[test]
 fn one_lost_start_is_no_page_while_the_next_run_is_going_on() {
     const OPTIONS: &str = "--every '*/5 * * * *' --ttl 1h";
     if !may_name_hosts() {

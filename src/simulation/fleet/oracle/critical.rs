@@ -98,7 +98,7 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             // alerts.md: a MISMATCH is a warning until the job "has missed two due times in a row".
             || (has_mismatch(truth, now) && (now <= due.next + due.grace + MINUTE || truth.run_at(now).is_some()))
             // dblock-alert(1): if no host has started it "and the next one is at most five minutes later", it
-            // is reported "only when that one is past its grace too".
+            // is reported "only when that one and the same grace have passed too".
             || (due.next - due.at <= 5 * MINUTE && !truth.has_begun(due, now) && now <= due.next + due.grace + MINUTE)
             // schedules.md: the store goes by the old times until you "let the store know".
             || (truth.has_undeclared_edit(now) && !truth.has_begun(due, now))
