@@ -15,7 +15,12 @@ local now = time[1] * 1000 + math.floor(time[2] / 1000)
 -- A primary that becomes a replica keeps its connections. With "replica-read-only no" it would
 -- also go on taking writes, which no other host would ever see.
 local only_reads = #ARGV == 4
-local replication = redis.call('INFO', 'replication')
+local replication = redis.pcall('INFO', 'replication')
+-- Redis Cloud allows no INFO in a script. Only the settle time cannot do without it.
+if type(replication) ~= 'string' then
+  if settle > 0 then return redis.error_reply('NOINFO dblock needs INFO in its scripts') end
+  replication = ''
+end
 local is_replica = string.find(replication, '\nrole:slave', 1, true)
 if is_replica and not only_reads then
   return redis.error_reply('READONLY dblock changes nothing on a replica')

@@ -2,7 +2,8 @@
 -- own connection. After this script, that includes everything that the server has stored.
 --
 -- KEYS: what dblock knows of the server
-if string.find(redis.call('INFO', 'replication'), '\nrole:slave', 1, true) then
+local replication = redis.pcall('INFO', 'replication')
+if type(replication) == 'string' and string.find(replication, '\nrole:slave', 1, true) then
   return redis.error_reply('READONLY dblock changes nothing on a replica')
 end
 

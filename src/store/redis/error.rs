@@ -19,6 +19,10 @@ const MEANINGS: &[KnownRefusal] = &[
     // Must be first: this error quotes the command's arguments, which could match another entry.
     ("unknown command|Unknown Redis command|Unknown command", Denied,
         "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
+    // From `change.lua`.
+    ("NOINFO", Denied,
+        "allows no INFO in a script, so dblock cannot notice lost locks: use another server, or \
+         accept that risk with settle=0s in the URL"),
     ("DENIED", Denied, "is in protected mode: give it a password"),
     ("without any password", Denied, "has no password, but dblock was given one: remove it"),
     ("NOAUTH", Denied, "asks for a password: set DBLOCK_PASSWORD"),

@@ -113,7 +113,8 @@ fn eviction(info: &str) -> Finding {
 fn restarts(settle: Duration, info: &str) -> Finding {
     if settle.is_zero() {
         let why = "after a restart or failover, two jobs may hold the same lock";
-        return Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL");
+        let remedy = "remove 'settle' from the URL, if the server allows INFO in scripts";
+        return Finding::warning("restarts", "settle=0s", why, remedy);
     }
 
     let pause = humantime::format_duration(settle);

@@ -3,7 +3,8 @@
 -- KEYS: the names of all keys
 -- ARGV: where to begin, as for ZRANGEBYLEX; the number of keys
 local time = redis.call('TIME')
-local is_replica = string.find(redis.call('INFO', 'replication'), '\nrole:slave', 1, true)
+local replication = redis.pcall('INFO', 'replication')
+local is_replica = type(replication) == 'string' and string.find(replication, '\nrole:slave', 1, true)
 local found = {}
 for _, key in ipairs(redis.call('ZRANGEBYLEX', KEYS[1], ARGV[1], '+', 'LIMIT', 0, ARGV[2])) do
   local cells = redis.call('HGETALL', 'dblock:cells:' .. key)

@@ -33,6 +33,8 @@ struct State {
     /// How long each answer of the server is held back, and the first of a connection besides.
     answer_delay: Duration,
     login_delay: Duration,
+    /// A text in the requests, and what the server gets in its place.
+    replacement: Option<(&'static str, &'static str)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +62,7 @@ impl Proxy {
                 open: Vec::new(),
                 answer_delay: Duration::ZERO,
                 login_delay: Duration::ZERO,
+                replacement: None,
             }),
             changed: Condvar::new(),
             connections: AtomicUsize::new(0),
@@ -113,6 +116,11 @@ impl Proxy {
     /// Makes the login of each later connection this much longer.
     pub(crate) fn delay_logins(&self, delay: Duration) {
         self.shared.lock().login_delay = delay;
+    }
+
+    /// Replaces a text in the requests of later connections with another of the same length.
+    pub(crate) fn replace_in_requests(&self, text: &'static str, other: &'static str) {
+        self.shared.lock().replacement = Some((text, other));
     }
 
     /// Lets bytes pass again, starting with those that were held.
@@ -183,17 +191,23 @@ impl Shared {
             state.open.push(stream.try_clone()?);
         }
         let (answer_delay, mut login_delay) = (state.answer_delay, state.login_delay);
+        let replacement = state.replacement;
         drop(state);
         let server_may_speak = Arc::new(AtomicBool::new(true));
         let (from, to) = (client.try_clone()?, server.try_clone()?);
         let (shared, flag) = (Arc::clone(self), Arc::clone(&server_may_speak));
         spawn(move || {
-            shared.pump(from, to, |_| flag.store(true, Ordering::SeqCst));
+            shared.pump(from, to, |bytes| {
+                flag.store(true, Ordering::SeqCst);
+                if let Some((text, other)) = replacement {
+                    replace(bytes, text.as_bytes(), other.as_bytes());
+                }
+            });
         });
         let shared = Arc::clone(self);
         spawn(move || {
-            shared.pump(server, client, |length| {
-                shared.answer_bytes.fetch_add(length, Ordering::SeqCst);
+            shared.pump(server, client, |bytes| {
+                shared.answer_bytes.fetch_add(bytes.len(), Ordering::SeqCst);
                 if server_may_speak.swap(false, Ordering::SeqCst) {
                     shared.round_trips.fetch_add(1, Ordering::SeqCst);
                     thread::sleep(answer_delay + std::mem::take(&mut login_delay));
@@ -204,10 +218,10 @@ impl Shared {
     }
 
     /// Forwards one direction until its end.
-    fn pump(&self, mut from: TcpStream, mut to: TcpStream, mut before_each: impl FnMut(usize)) {
+    fn pump(&self, mut from: TcpStream, mut to: TcpStream, mut before_each: impl FnMut(&mut [u8])) {
         let mut buffer = [0; 16 * 1024];
         while let Ok(length @ 1..) = from.read(&mut buffer) {
-            before_each(length);
+            before_each(&mut buffer[..length]);
             if !self.may_pass() || to.write_all(&buffer[..length]).is_err() {
                 break;
             }
@@ -215,6 +229,12 @@ impl Shared {
         // EOF in one direction is forwarded like a byte; the other direction continues.
         self.may_pass();
         to.shutdown(Shutdown::Write).ok();
+    }
+}
+
+fn replace(bytes: &mut [u8], text: &[u8], other: &[u8]) {
+    while let Some(at) = bytes.windows(text.len()).position(|it| it == text) {
+        bytes[at..at + text.len()].copy_from_slice(other);
     }
 }
 

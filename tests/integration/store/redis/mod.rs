@@ -12,6 +12,7 @@ use std::{fs, thread};
 use crate::support::certificates::Authority;
 use crate::support::outcome::status;
 use crate::support::ports::free_port;
+use crate::support::proxy::Proxy;
 use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
 use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, stress};
@@ -522,6 +523,31 @@ fn retire_says_if_a_server_of_a_quorum_is_missing() {
     retire().quiet();
     servers[0].kill();
     retire().one_line(&["1 of 3 servers", "retire it again"]);
+}
+
+/// Redis Cloud is such a server. Any Redis refuses ROLE in a script, so that stands in for INFO.
+#[test]
+fn a_server_that_allows_no_info_in_scripts_works_without_a_settle_time() {
+    let server = Redis::start(&[]);
+    let _replica = replica_of(&server);
+    let proxy = Proxy::start(server.port());
+    proxy.replace_in_requests("'INFO', 'replication'", "'ROLE'               ");
+    let url = |options: &str| format!("redis://127.0.0.1:{}?{options}", proxy.port());
+
+    let without = url("settle=0s");
+    let scheduled = run(&without, &["--every", "1h"]).job("echo ran");
+    scheduled.run().code(0).stdout("ran\n");
+    let status = dblock(&without).arg("status").run().code(0);
+    assert!(status.text().contains("due every 1h"), "{status:?}");
+
+    let confirmed = dblock(&url("settle=0s&replicas=1")).args(["block", "other"]);
+    let output = confirmed.run().code(0);
+    assert!(!output.stderr_text().contains("confirmed"), "{output:?}");
+
+    let refused = run(&url(SETTLE), &[]).job("echo ran").run().code(78);
+    refused
+        .stdout("")
+        .one_line(&["allows no INFO in a script", "settle=0s"]);
 }
 
 #[test]
