@@ -221,7 +221,7 @@ fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> 
 
 fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineNote> {
     let job = wrapper.job;
-    let JobKey { key, former } = wrapper.key(keys)?;
+    let JobKey { key, had_password } = wrapper.key(keys)?;
     if job.directive.is_some() {
         return Ok(Proposal {
             is_new: true,
@@ -271,8 +271,8 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         proposal.reasons.splice(..0, warning);
     }
 
-    if let Some(former) = former {
-        proposal.reasons.insert(0, remedies::of_new_key(&former));
+    if had_password {
+        proposal.reasons.insert(0, remedies::OF_NEW_KEY.to_owned());
     }
     Ok(proposal)
 }

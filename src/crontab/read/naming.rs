@@ -16,7 +16,7 @@ const NAME_MAX: usize = 40;
 const CHECKSUM_DIGITS: usize = 4;
 
 /// Returns a key without its checksum.
-pub(in crate::crontab) fn name_of(tokens: &[ShellToken]) -> String {
+fn name_of(tokens: &[ShellToken]) -> String {
     match piped_password(tokens) {
         Some((_, reader)) if name_with_password(tokens).is_some() => name_of_command(reader),
         _ => name_of_command(main_commands(tokens).next().unwrap_or(tokens)),

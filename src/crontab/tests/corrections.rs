@@ -77,10 +77,13 @@ fn only_a_word_that_is_piped_in_as_a_password_changes_a_key() {
         let text = format!("@daily {command}");
         let key = keys(&text).remove(0);
         assert_eq!(without_checksum(&key), name, "{command}");
-        let former = format!("-sesame{}", &key[name.len()..]);
+
         let notes = converted(&text, None).expect(&text).new_keys;
-        let is_mentioned = notes.iter().any(|note| note.text.contains(&former));
+        let is_mentioned = notes
+            .iter()
+            .any(|note| note.text.contains("'dblock status'"));
         assert_eq!(is_mentioned, command.contains("sesame"), "{notes:?}");
+        assert!(!format!("{notes:?}").contains("sesame"), "{notes:?}");
     }
 }
 

@@ -192,7 +192,7 @@ fn loses_lock(job: &JobLine<'_>, locked: &Locked<'_>, mode: Mode) -> bool {
 fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
     let Wrapper { job, host, .. } = *wrapper;
     // A host-local line reserves its key too, so that the keys of the other lines do not change.
-    let JobKey { key, former } = wrapper.key(keys)?;
+    let JobKey { key, had_password } = wrapper.key(keys)?;
 
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
     if is_undecided && !keys.is_chosen(&key) && is_certainly_host_local(job) {
@@ -209,11 +209,9 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
     if let Some(note) = note_on_first_word(job, &wrapper.tokens[0], host) {
         changes.notes.push(note);
     }
-    if let Some(former) = former {
-        let warning = remedies::of_new_key(&former);
-        changes
-            .new_keys
-            .push(job.note(format!("warning: {warning}")));
+    if had_password {
+        let warning = format!("warning: {}", remedies::OF_NEW_KEY);
+        changes.new_keys.push(job.note(warning));
     }
     if is_undecided && let Some(warning) = remedies::warning(&doubts(job, host), wrapper) {
         changes.note(job, format!("warning: {warning}"));

@@ -30,8 +30,8 @@ pub(in crate::crontab) struct Keys {
 /// The key of a job.
 pub(in crate::crontab) struct JobKey {
     pub key: String,
-    /// The key that version 0.2.1 gave, if that had a password in it.
-    pub former: Option<String>,
+    /// Whether version 0.2.1 gave it another key, with a password in it.
+    pub had_password: bool,
 }
 
 impl Keys {
@@ -66,7 +66,10 @@ impl Keys {
         let fingerprint = fingerprint(job, command);
         if let Some(key) = self.by_job.get(&fingerprint) {
             let key = key.clone();
-            return Ok(JobKey { key, former: None });
+            return Ok(JobKey {
+                key,
+                had_password: false,
+            });
         }
 
         let identity = identity(job, job.command, tokens);
@@ -80,10 +83,13 @@ impl Keys {
 
         // Further lines of the job get the key that a comment names, too.
         let job_key = match named_key(job) {
-            Some(key) => JobKey { key, former: None },
+            Some(key) => JobKey {
+                key,
+                had_password: false,
+            },
             None => JobKey {
                 key: naming::key(&name, checksum),
-                former: former.map(|name| naming::key(&format!("{prefix}{name}"), checksum)),
+                had_password: former.is_some(),
             },
         };
 

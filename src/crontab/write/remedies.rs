@@ -128,9 +128,7 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
     }
 }
 
-pub(in crate::crontab) fn of_new_key(former: &str) -> String {
-    format!(
-        "version 0.2.1 gave this job the key {former}, which shows its password; the job also runs \
-         on each host that still has that key; once none has: dblock retire {former}"
-    )
-}
+/// The warning for a job whose key has changed. It cannot name the old key, which is the secret.
+pub(in crate::crontab) const OF_NEW_KEY: &str = "an older dblock, such as 0.2.1, gave this job another key, which shows its password; if \
+     'dblock status' lists that key, the job also runs on each host that still has it; once none \
+     has: dblock retire KEY";

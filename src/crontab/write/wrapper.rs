@@ -94,8 +94,8 @@ impl<'a> Wrapper<'a> {
 
     /// Returns the key of [`Self::line_by_hand`].
     pub(in crate::crontab) fn fixed_key(&self) -> String {
-        let name = self.options.prefix.to_owned() + &naming::name_of(self.tokens);
-        naming::fixed_key(&name, self.job.command)
+        let (name, _) = naming::names_of(self.tokens, self.options.has_password);
+        naming::fixed_key(&format!("{}{name}", self.options.prefix), self.job.command)
     }
 
     /// Returns the line that a person would write for the job: with a fixed key and more options,

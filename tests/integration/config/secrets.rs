@@ -157,16 +157,11 @@ fn the_conversion_of_a_crontab_repeats_no_secret_in_a_key_or_a_message() {
     fs::write(store.file("crontab"), lines.concat()).expect("a file");
     let filter = format!("dblock crontab <{}", store.file("crontab").display());
     let converted = store.shell(&filter).run().code(0);
-    // Version 0.2.1 made one of the secrets part of a key, and the warning has to name that key.
-    let leaks = converted
-        .stderr_text()
-        .lines()
-        .filter(|line| line.contains(SECRET));
-    let leaks = Vec::from_iter(leaks);
-    assert!(
-        matches!(leaks[..], [line] if line.contains("0.2.1")),
-        "{leaks:#?}"
-    );
+    // Version 0.2.1 made one of the secrets part of a key, and the warning says where to see that.
+    let messages = converted.stderr_text();
+    assert_eq!(messages.matches("0.2.1").count(), 1, "{messages}");
+    assert!(!messages.contains(SECRET), "{messages}");
+
     let words = Vec::from_iter(converted.text().split_whitespace());
     let keys = Vec::from_iter(
         words

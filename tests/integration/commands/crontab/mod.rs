@@ -391,3 +391,30 @@ fn container_needs_neither_zone_files_nor_a_private_secret() {
     );
     assert_eq!(times, ["00:00:00+09:00", "00:00:00+05:30"]);
 }
+
+#[test]
+fn no_suggested_key_and_no_warning_has_the_secret_of_a_query() {
+    for (entry, expected) in [
+        (
+            "#Ansible: site\n0 * * * * php /srv/cron.php?key=sesame",
+            "--key cron.",
+        ),
+        (
+            "0 * * * * cd /srv/releases/20270101120000 && php cron.php?key=sesame",
+            "--key cron.",
+        ),
+        (
+            "* * * * * php /srv/cron.php?key=sesame && php artisan schedule:run",
+            "--key cron.",
+        ),
+        (
+            "0 * * * * php /srv/cron.php?key=sesame",
+            "if 'dblock status' lists that key",
+        ),
+    ] {
+        let output = crontab(&[], &format!("{entry}\n")).code(0);
+        let remarks = output.stderr_text();
+        assert!(remarks.contains(expected), "{output:?}");
+        assert!(!remarks.contains("sesame"), "{output:?}");
+    }
+}
