@@ -35,6 +35,7 @@ pub(crate) use check::flocks::shared_flocks;
 pub(crate) use check::mistakes::check;
 pub(crate) use check::review::{missing_settings, review};
 pub(crate) use host::{CronHost, StoreSetting};
+pub(crate) use judge::doubts::has_dated_release;
 pub(crate) use note::{Advice, LineNote};
 pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL};
 pub(crate) use read::launch::Launch;

@@ -4,6 +4,7 @@ use super::diagnosis::{Diagnosis, FollowUp, NextStep};
 use super::facts::Facts;
 use super::kind::{DiagnosisKind, Symptom};
 use super::recorded_command;
+use crate::crontab::has_dated_release;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::masking::shown_command;
 use crate::output::RunLine;
@@ -88,6 +89,11 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
     let directory = facts.past.directory.as_deref()?;
     let job = shown_command(&who.command);
     if !recorded_command::is_repeatable(&job, &last.grant.owner) {
+        return None;
+    }
+
+    // A fix comes with a new release, and this command would run the old one again.
+    if has_dated_release(&job) || has_dated_release(directory) {
         return None;
     }
 

@@ -166,6 +166,12 @@ impl Coverage {
         self.lines = lines;
     }
 
+    pub(crate) fn remove_replaced_lines(&mut self, is_removed: impl Fn(&ReplacedLine) -> bool) {
+        let mut lines = std::mem::take(&mut self.lines);
+        lines.retain(|line| !is_removed(line));
+        self.set_replaced_lines(lines, Token(self.token));
+    }
+
     pub(crate) fn overrun(&self) -> Option<Overrun> {
         self.overrun
     }

@@ -274,7 +274,8 @@ impl JobRecords {
         });
     }
 
-    /// Returns when a declaration has last replaced the job's times or its grace.
+    /// Returns when a declaration has last replaced the job's times or its grace, unless a run has
+    /// replaced them since.
     pub(crate) fn edited_at(&self) -> Option<StoreTime> {
         self.journal.declared?.edited
     }
@@ -283,6 +284,13 @@ impl JobRecords {
     pub(crate) fn note_edit(&mut self, now: StoreTime) {
         if let Some(declaration) = &mut self.journal.declared {
             declaration.edited = Some(now);
+        }
+    }
+
+    /// Notes that a run has replaced the times or the grace of the last edit.
+    pub(crate) fn forget_edit(&mut self) {
+        if let Some(declaration) = &mut self.journal.declared {
+            declaration.edited = None;
         }
     }
 

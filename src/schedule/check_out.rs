@@ -1,12 +1,17 @@
 //! What the end of a run records.
 
-use super::decision::due::ScheduledStart;
+use std::time::Duration;
+
+use super::decision::due::{HOUR, ScheduledStart};
 use super::decision::job::ScheduledJob;
 use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
 use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
+
+/// How long after a declaration a host may still have the old crontab.
+const DEPLOYMENT: Duration = HOUR;
 
 /// Records the end of a scheduled run. A duplicate report, or one that arrives after a later run's,
 /// does not overwrite newer records.
@@ -18,19 +23,19 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, n
         return;
     }
 
-    let mut row = ScheduleRow::after_run(rows, entry, now);
+    let row = ScheduleRow::after_run(rows, entry, now);
     let (coverage, gap) = state.coverage_after(entry, start, stored.token());
     state.job.finish_run(entry, start);
-    if !state.job.was_edited_during(entry) {
-        row.set_times(start.period(), start.cron_expression());
-        Resolution::forget_interval(&row, rows, now);
-        state.job.records.follow_line_of(start);
-    }
     if let Some(gap) = gap {
         state.job.records.add_gap(gap);
     }
 
-    state.job.records.write(row, rows, now);
+    let job = state.job;
+    if job.keeps_declared_times(entry, start, &row, rows, now) {
+        job.records.write(row, rows, now);
+    } else {
+        job.write_with_times_of(start, row, rows, now);
+    }
     coverage.write(rows, now);
 }
 
@@ -129,10 +134,83 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether the job's times or grace have changed since `run` started.
-    fn was_edited_during(&self, run: &Entry) -> bool {
+    /// Writes the records, and from now on expects the job at the times and with the grace of `start`.
+    fn write_with_times_of(
+        mut self,
+        start: &ScheduledStart,
+        mut row: ScheduleRow,
+        rows: &mut Rows,
+        now: Now,
+    ) {
+        // What is stored will no longer be what was declared.
+        if !self.has_times_of(start, &row) {
+            self.records.forget_edit();
+        }
+
+        row.set_times(start.period(), start.cron_expression());
+        Resolution::forget_interval(&row, rows, now);
+        self.records.follow_line_of(start);
+        self.records.write(row, rows, now);
+    }
+
+    /// Returns whether a start has the stored times and the stored grace.
+    fn has_times_of(&self, start: &ScheduledStart, row: &ScheduleRow) -> bool {
+        let has_same_times = match start.cron_expression() {
+            Some(expression) => expression == row.cron_expression(),
+            None => self.calendar.is_none() && self.interval() == start.period(),
+        };
+        has_same_times && self.records.grace() == start.policy.grace
+    }
+
+    /// Returns whether the times and the grace that a declaration has edited outlast the end of a run.
+    ///
+    /// A run that was in progress at the edit cannot know better. A later one may come from a host
+    /// that the deployment has not reached yet, or from a command that was copied before it. But the
+    /// deployment may also have been aborted. So such a run is ignored only if that pages nobody
+    /// sooner:
+    ///
+    /// | declared | the run | next due by each | stored |
+    /// |---|---|---|---|
+    /// | 03:00, at 09:57 | hourly, at 10:00 | 03:00 and 11:00 | 03:00 |
+    /// | 04:00, at 01:30 | 02:00, at 02:00 | 04:00 today and 02:00 tomorrow | 02:00 |
+    fn keeps_declared_times(
+        &self,
+        run: &Entry,
+        start: &ScheduledStart,
+        row: &ScheduleRow,
+        rows: &Rows,
+        now: Now,
+    ) -> bool {
+        let Some(edited_at) = self.records.edited_at() else {
+            return false;
+        };
         let started = self.now - run.held - run.waited.unwrap_or_default();
-        self.records.edited_at() > Some(started)
+        if started < edited_at {
+            return true;
+        }
+
+        let may_be_outdated = started <= edited_at + DEPLOYMENT || start.trigger.is_manual();
+        if !may_be_outdated || self.has_times_of(start, row) {
+            return false;
+        }
+
+        let (mut kept, mut followed) = (rows.clone(), rows.clone());
+        self.records.clone().write(row.clone(), &mut kept, now);
+        self.clone()
+            .write_with_times_of(start, row.clone(), &mut followed, now);
+        match (
+            ScheduleState::of(&kept, now),
+            ScheduleState::of(&followed, now),
+        ) {
+            (Some(kept), Some(followed)) => kept.job.is_expected_no_sooner_than(&followed.job),
+            _ => false,
+        }
+    }
+
+    /// Returns whether the job is neither due nor overdue sooner than by the `other` records.
+    fn is_expected_no_sooner_than(&self, other: &Self) -> bool {
+        let (due, other_due) = (self.due_at_current_times(), other.due_at_current_times());
+        due >= other_due && due + self.grace(due) >= other_due + other.grace(other_due)
     }
 }
 
@@ -153,7 +231,6 @@ fn uses_up_a_try(entry: &Entry, start: &ScheduledStart) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::schedule::Trigger;
-    use std::time::Duration;
 
     use super::*;
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now};

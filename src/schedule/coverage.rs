@@ -65,6 +65,15 @@ impl ScheduleState {
         (coverage, gap)
     }
 
+    /// Stops tracking the job's stored line as a replaced one. A declaration has just brought it back,
+    /// so its due times in between were never due.
+    pub(super) fn forget_that_line_was_replaced(&mut self) {
+        if let Some(calendar) = &self.job.calendar {
+            self.coverage
+                .remove_replaced_lines(|line| line.has_fields_of(calendar));
+        }
+    }
+
     /// Moves the start of an interval job back to the latest time that the store's clock allows. The
     /// host's clock is unchecked for intervals, and a fast clock would invent a gap. The store gives only
     /// an upper bound, because the report of the run's end may have been delayed.

@@ -137,7 +137,8 @@ pub(crate) fn declare(
     } else {
         Some((job.every.clone(), now.store_time()))
     };
-    let is_edit = is_known && (new_times.is_some() || records.grace() != job.grace);
+    let has_new_times = new_times.is_some();
+    let is_edit = is_known && (has_new_times || records.grace() != job.grace);
 
     let mut since = None;
     if let Some((every, from)) = new_times {
@@ -167,6 +168,9 @@ pub(crate) fn declare(
     records.write_changes(&stored.job.records, rows, now);
 
     if let Some(mut declared) = ScheduleState::of(rows, now) {
+        if has_new_times {
+            declared.forget_that_line_was_replaced();
+        }
         declared.keep_verdict_on_maintenance(&stored);
         declared.coverage.write(rows, now);
     }

@@ -26,6 +26,8 @@ mod coverage;
 mod decision;
 mod declaration;
 #[cfg(test)]
+mod deployment_tests;
+#[cfg(test)]
 mod fixtures;
 mod hangs;
 mod identity;

@@ -2,7 +2,7 @@
 
 use anyhow::Error;
 
-use super::input::Input;
+use super::input::{Input, advice_to_name_file};
 use super::machine::Machine;
 use crate::cli::CrontabArgs;
 use crate::crontab::{self, Advice};
@@ -39,11 +39,19 @@ pub(super) fn check(
     problems.sort_by_key(|note| note.line);
     warnings.sort_by_key(|note| note.line);
 
+    let mut warnings = Vec::from_iter(warnings.iter().map(|note| input.describe(note)));
+    if input.text.trim().is_empty() {
+        warnings.push(match input.file {
+            Some(path) => format!("{} is empty", path.display()),
+            None => format!("the input is empty; {}", advice_to_name_file("--check")),
+        });
+    }
+
     // Cron would mail the warnings after every successful check.
     let hides_warnings = problems.is_empty() && is_unattended;
     if !hides_warnings {
         for warning in &warnings {
-            console.notice(&input.describe(warning));
+            console.notice(warning);
         }
     }
 

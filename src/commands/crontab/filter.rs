@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Error, anyhow};
 
 use super::declare;
-use super::input::Input;
+use super::input::{Input, advice_to_name_file};
 use super::inspection::NOT_ONLY_CRON;
 use super::install::guard_against_pipe;
 use super::machine::Machine;
@@ -216,6 +216,12 @@ fn declare_jobs(
 
     let stored = StoredJobs::new(&stored, &jobs, declarer.crontab);
     let mut lines = vec![format!("jobs declared: {}", jobs.len())];
+    if jobs.is_empty() && input.file.is_none() {
+        lines.push(format!(
+            "no job was declared; {}",
+            advice_to_name_file("--declare")
+        ));
+    }
     for note in crontab::undeclarable(table) {
         lines.push(input.describe(&note));
     }

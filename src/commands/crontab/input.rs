@@ -126,3 +126,8 @@ impl<'a> Input<'a> {
         ConfigError::Config(self.describe(note))
     }
 }
+
+/// Returns the advice for a standard input without jobs. `crontab -l` does not list those of the system.
+pub(super) fn advice_to_name_file(option: &str) -> String {
+    format!("if the jobs are in a file, name it: dblock crontab {option} /etc/cron.d/FILE")
+}

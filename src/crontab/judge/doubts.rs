@@ -96,7 +96,7 @@ pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<
     if let Some(marker) = job.marker {
         doubts.push(Doubt::WrittenBy(marker));
     }
-    if has_dated_release(job) {
+    if has_dated_release(job.command) {
         doubts.push(Doubt::DatedRelease);
     }
     if let Some(filter) = final_filter(&steps) {
@@ -190,8 +190,8 @@ pub(in crate::crontab) fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) 
     })
 }
 
-fn has_dated_release(job: &JobLine<'_>) -> bool {
-    job.command.split([' ', '\t']).any(|word| {
+pub(crate) fn has_dated_release(command: &str) -> bool {
+    command.split([' ', '\t']).any(|word| {
         let mut parts = word.split('/');
         // The last part of a path is taken for a file, whose date does not matter. But a job may
         // change into the directory of a release.

@@ -216,13 +216,13 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 
     let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
-    let declare = NextStep::Command(format!(
-        "crontab -l | {}",
-        facts.suggester.command("crontab --declare")
-    ));
-    let moved = FollowUp::new("if moved", "if its time was edited", declare);
+    let declare = facts.suggester.command("crontab --declare");
+    let of_a_user = NextStep::Command(format!("crontab -l | {declare}"));
+    let of_a_file = NextStep::Command(format!("{declare} /etc/cron.d/FILE"));
+    let moved = FollowUp::new("if moved", "if its time was edited", of_a_user);
+    let moved_in_file = FollowUp::new("or", "or, for a file", of_a_file);
     let gone = FollowUp::new("if gone", "if it was renamed or removed", retire);
-    Some(diagnosis.and(moved).and(gone))
+    Some(diagnosis.and(moved).and(moved_in_file).and(gone))
 }
 
 /// Returns when a host last tried to run the job without success: it started, failed, or found

@@ -268,10 +268,10 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; first export any variables that the job needs)
         cron, ok 29h
             NOT TRIED: no host has tried since <29h>, or none has reached the store
-            check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; if it was renamed or removed: dblock retire k)
+            check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; or, for a file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
         cron, ok 53h, failed 29h, no-history
             NOT TRIED: no host has tried since <29h>, or none has reached the store
-            check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; if it was renamed or removed: dblock retire k)
+            check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; or, for a file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
         ok 3h, failed 2h, failed 1h
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
             cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed; if it need not run again: dblock resolve k --reason TEXT)

@@ -227,3 +227,26 @@ fn suggestion_ignores_a_pwd_that_would_lead_elsewhere() {
         assert_eq!(Path::new(&suggested_directory(&store)), real, "{name}");
     }
 }
+
+#[test]
+fn no_command_is_suggested_that_would_run_an_old_release_again() {
+    let store = TestStore::embedded();
+    let release = store.file("releases/20270101120000");
+    std::fs::create_dir_all(&release).expect("a folder");
+    let release = release.display();
+
+    for (key, line) in [
+        ("inside", format!("$RUN sh -c 'cd {release} && false'")),
+        ("before", format!("cd {release} && $RUN false")),
+    ] {
+        let run = format!("dblock run --every 1d --key {key} --");
+        store.shell(&line).env("RUN", run).run().code(1);
+
+        let card = store.dblock().args(["status", key]).run();
+        assert!(
+            card.text().contains("run its crontab line by hand"),
+            "{card:?}"
+        );
+        assert!(!card.text().contains("dblock run"), "{card:?}");
+    }
+}

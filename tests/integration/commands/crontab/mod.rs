@@ -418,3 +418,25 @@ fn no_suggested_key_and_no_warning_has_the_secret_of_a_query() {
         assert!(!remarks.contains("sesame"), "{output:?}");
     }
 }
+
+#[test]
+fn an_input_without_jobs_gets_the_advice_to_name_a_file() {
+    let store = TestStore::embedded();
+    let call = |words: &str| {
+        store
+            .shell(&format!("dblock crontab {words}"))
+            .run()
+            .code(0)
+    };
+
+    let advice = ["no job was declared", "--declare /etc/cron.d/FILE"];
+    call("--declare").says(&advice);
+    call("--declare --quiet").quiet();
+
+    for check in ["--check", "--check --strict"] {
+        let advice = ["the input is empty", "--check /etc/cron.d/FILE"];
+        call(&format!("{check} --verbose")).says(&advice);
+        // Cron would mail it.
+        call(&format!("{check} >/dev/null")).quiet();
+    }
+}

@@ -1,0 +1,359 @@
+//! A deployment changes a job's times while some host still has the old ones. Times are minutes.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::fixtures::{self, TestKey, at, lease, now, start_of_line};
+use super::{Calendar, DeclaredJob, Declarer, Every, ScheduledStart, Stage, Trigger, declare};
+use crate::lock::Token;
+use crate::records::JobRecords;
+use crate::system::moment::StoreTime;
+
+const HOUR: u32 = 60;
+const DAY: u32 = 24 * HOUR;
+
+const HOURLY: &str = "0 * * * *";
+const AT_TWO: &str = "0 2 * * *";
+const AT_THREE: &str = "0 3 * * *";
+const AT_FOUR: &str = "0 4 * * *";
+
+/// How often the tests look at the job, and how long a run takes.
+const STEP: u32 = 5;
+
+/// Every schedule here has a due time within a day, and a grace of at most an hour.
+const PAGED_WITHIN: u32 = DAY + HOUR + 2 * STEP;
+
+/// A job's key, with the events of a deployment.
+#[derive(Default)]
+struct Job {
+    key: TestKey,
+    last_token: u64,
+    /// Plays version 0.2.6, which heeds an edit only for a run that was in progress.
+    follows_every_run: bool,
+}
+
+impl Job {
+    fn declare(&mut self, fields: &str, minute: u32) {
+        self.declare_with_grace(fields, None, minute);
+    }
+
+    fn declare_with_grace(&mut self, fields: &str, grace: Option<Duration>, minute: u32) {
+        self.declare_every(Every::Calendar(calendar(fields)), grace, minute);
+    }
+
+    fn declare_every(&mut self, every: Every, grace: Option<Duration>, minute: u32) {
+        let job = DeclaredJob {
+            every,
+            in_other_zones: Vec::new(),
+            names_zone: false,
+            grace,
+            latest_start: None,
+        };
+        let (name, declarer) = (
+            fixtures::key_name(),
+            Declarer::new("", "root", "web-1".into()),
+        );
+        declare(&mut self.key.rows, &name, &job, &declarer, now(minute));
+    }
+
+    /// Returns the start with all that the store has added, unless it need not run the job.
+    fn begin(&mut self, start: &ScheduledStart, minute: u32) -> Option<ScheduledStart> {
+        if self.follows_every_run {
+            JobRecords::update(&mut self.key.rows, now(minute), JobRecords::forget_edit);
+        }
+
+        let start = self.key.arrive(start).start;
+        self.last_token += 1;
+        let granted = Stage::Granted(Token(self.last_token));
+        let answer = self.key.check_in(&start, granted, minute);
+        answer.skip_reason.is_none().then_some(answer.start)
+    }
+
+    fn run(&mut self, start: &ScheduledStart, status: u8, minute: u32) {
+        if let Some(start) = self.begin(start, minute) {
+            let run = lease(self.last_token, 0);
+            self.key.check_out(&run, status, &start, minute);
+        }
+    }
+
+    fn run_by_cron(&mut self, fields: &str, minute: u32) {
+        self.run(&start_of_line("web-1", fields, minute), 0, minute);
+    }
+
+    fn run_by_hand(&mut self, fields: &str, minute: u32) {
+        let mut start = start_of_line("web-1", fields, minute);
+        start.trigger = Trigger::Forced;
+        self.run(&start, 0, minute);
+    }
+
+    /// Lets cron run a line in a range of minutes, and returns those at which the job is overdue.
+    fn follow(&mut self, fields: &str, from: u32, until: u32) -> BTreeSet<u32> {
+        let calendar = calendar(fields);
+        let mut pages = BTreeSet::new();
+        for minute in (from..until).step_by(STEP as usize) {
+            let moment: StoreTime = at(minute);
+            if calendar.last(moment) == moment {
+                self.run_by_cron(fields, minute);
+            }
+            if self.key.state(minute).job.is_overdue() {
+                pages.insert(minute);
+            }
+        }
+        pages
+    }
+
+    fn next_due(&self, minute: u32) -> StoreTime {
+        self.key.state(minute).job.due_at()
+    }
+}
+
+fn calendar(fields: &str) -> Calendar {
+    format!("CRON_TZ=UTC {fields}").parse().expect("a calendar")
+}
+
+/// The old times, the new ones, and the minute of the day at which an old host runs the job once more.
+const CHANGES: [(&str, &str, &str, u32); 4] = [
+    ("rarer", HOURLY, AT_THREE, 10 * HOUR),
+    ("more frequent", AT_THREE, HOURLY, 3 * HOUR),
+    ("later", AT_TWO, AT_FOUR, 2 * HOUR),
+    ("earlier", AT_FOUR, AT_TWO, 4 * HOUR),
+];
+
+/// When the run with the old times comes, relative to the declaration.
+#[derive(Clone, Copy, Debug)]
+enum Straggler {
+    Before,
+    During,
+    After,
+    ByHand,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Rollback {
+    None,
+    Declared,
+    Undeclared,
+}
+
+/// Plays the deployment up to the straggler's end. Returns the next minute to play.
+fn deploy(job: &mut Job, (old, new): (&str, &str), due: u32, straggler: Straggler) -> u32 {
+    job.follow(old, due - DAY, due - 2 * STEP);
+
+    match straggler {
+        Straggler::Before => {
+            job.run_by_cron(old, due);
+            job.declare(new, due + STEP);
+        }
+        Straggler::During => {
+            let start = job.begin(&start_of_line("web-1", old, due), due);
+            job.declare(new, due + 1);
+            let run = lease(job.last_token, STEP);
+            job.key
+                .check_out(&run, 0, &start.expect("a run"), due + STEP);
+        }
+        Straggler::After => {
+            job.declare(new, due - STEP);
+            job.run_by_cron(old, due);
+        }
+        Straggler::ByHand => {
+            job.run_by_cron(old, due);
+            job.declare(new, due + STEP);
+            job.follow(new, due + 2 * STEP, due + 5 * HOUR + 30);
+            job.run_by_hand(old, due + 5 * HOUR + 30);
+            return due + 5 * HOUR + 30 + STEP;
+        }
+    }
+    due + 2 * STEP
+}
+
+/// Returns the minutes with a false page. Fails unless the job is paged for if it stops, at once or later.
+fn false_pages(
+    mut job: Job,
+    (old, new): (&str, &str),
+    due: u32,
+    straggler: Straggler,
+    rollback: Rollback,
+) -> BTreeSet<u32> {
+    let next = deploy(&mut job, (old, new), 2 * DAY + due, straggler);
+    let in_force = match rollback {
+        Rollback::None => new,
+        Rollback::Declared => {
+            job.declare(old, next);
+            old
+        }
+        Rollback::Undeclared => old,
+    };
+    assert!(job.key.state(next + PAGED_WITHIN).job.is_overdue());
+
+    let end = next + 2 * DAY;
+    let pages = job.follow(in_force, next, end);
+    assert!(job.key.state(end + PAGED_WITHIN).job.is_overdue());
+    pages
+}
+
+#[test]
+fn no_deployment_pages_where_it_did_not_before_and_few_page_at_all() {
+    let mut with_false_page = Vec::new();
+    for (name, old, new, due) in CHANGES {
+        for straggler in [
+            Straggler::Before,
+            Straggler::During,
+            Straggler::After,
+            Straggler::ByHand,
+        ] {
+            for rollback in [Rollback::None, Rollback::Declared, Rollback::Undeclared] {
+                let [pages, earlier_pages] = [false, true].map(|follows_every_run| {
+                    let job = Job {
+                        follows_every_run,
+                        ..Job::default()
+                    };
+                    false_pages(job, (old, new), due, straggler, rollback)
+                });
+
+                let cell = format!("{name}, {straggler:?}, {rollback:?}");
+                assert!(pages.is_subset(&earlier_pages), "{cell}: {pages:?}");
+                if !pages.is_empty() {
+                    with_false_page.push(cell);
+                }
+            }
+        }
+    }
+
+    // The store cannot know of a rollback that nobody has declared, until the old times run again.
+    let expected = [
+        "more frequent, Before, Undeclared",
+        "more frequent, During, Undeclared",
+        "more frequent, ByHand, Undeclared",
+        "later, Before, Undeclared",
+        "later, During, Undeclared",
+        "earlier, Before, Undeclared",
+        "earlier, During, Undeclared",
+        "earlier, ByHand, Undeclared",
+    ];
+    assert_eq!(with_false_page, expected);
+}
+
+#[test]
+fn a_new_entry_is_followed_although_an_old_image_has_declared_last() {
+    let mut job = Job::default();
+    job.follow(HOURLY, 0, 2 * HOUR + 30);
+    job.declare(AT_THREE, 2 * HOUR + 30);
+    job.declare(HOURLY, 2 * HOUR + 35);
+
+    assert_eq!(
+        job.follow(AT_THREE, 2 * HOUR + 40, 3 * DAY),
+        BTreeSet::new()
+    );
+    assert!(job.key.state(3 * DAY + 4 * HOUR + 1).job.is_overdue());
+}
+
+#[test]
+fn the_old_entry_is_followed_after_a_canary_was_aborted() {
+    let mut job = Job::default();
+    job.follow(AT_TWO, 2 * HOUR, DAY);
+    job.declare(AT_FOUR, DAY + HOUR + 30);
+
+    assert_eq!(
+        job.follow(AT_TWO, DAY + HOUR + 35, 3 * DAY),
+        BTreeSet::new()
+    );
+    assert!(job.key.state(3 * DAY + 3 * HOUR + 1).job.is_overdue());
+}
+
+#[test]
+fn a_run_by_cron_is_followed_once_the_hour_has_passed() {
+    let mut job = Job::default();
+    job.run_by_cron(HOURLY, 9 * HOUR);
+    job.declare(AT_THREE, 9 * HOUR + 57);
+
+    job.run_by_cron(HOURLY, 10 * HOUR);
+    assert_eq!(job.next_due(10 * HOUR), at(DAY + 3 * HOUR));
+    job.run_by_cron(HOURLY, 11 * HOUR);
+    assert_eq!(job.next_due(11 * HOUR), at(12 * HOUR));
+}
+
+#[test]
+fn a_run_that_is_followed_ends_the_rule_until_the_next_edit() {
+    let mut job = Job::default();
+    job.run_by_cron(HOURLY, HOUR);
+    job.declare(AT_FOUR, HOUR + 30);
+    job.run_by_cron(AT_TWO, 2 * HOUR);
+    assert_eq!(job.next_due(2 * HOUR), at(DAY + 2 * HOUR));
+
+    // Nobody has declared 02:00, so nothing protects it.
+    job.run_by_hand(HOURLY, 6 * HOUR + 10);
+    assert_eq!(job.next_due(6 * HOUR + 10), at(7 * HOUR));
+}
+
+#[test]
+fn a_straggler_that_fails_is_a_failed_run_of_the_job() {
+    let mut job = Job::default();
+    job.run_by_cron(HOURLY, 9 * HOUR);
+    job.declare(AT_THREE, 9 * HOUR + 57);
+    job.run(&fixtures::hourly(10 * HOUR), 3, 10 * HOUR);
+
+    let state = job.key.state(10 * HOUR + 1);
+    assert_eq!(state.job.failed_at(), Some(at(10 * HOUR)));
+    assert_eq!(state.job.due_at(), at(DAY + 3 * HOUR));
+}
+
+#[test]
+fn a_straggler_leaves_a_longer_grace_but_not_a_shorter_one() {
+    for (declared, kept) in [(45, Some(45)), (5, None)] {
+        let minutes = |count: u64| Duration::from_secs(count * 60);
+        let mut job = Job::default();
+        job.run_by_cron(HOURLY, HOUR);
+        job.declare_with_grace(HOURLY, Some(minutes(declared)), HOUR + 50);
+        job.run_by_cron(HOURLY, 2 * HOUR);
+
+        let grace = job.key.state(2 * HOUR).job.records.grace();
+        assert_eq!(grace, kept.map(minutes));
+    }
+}
+
+#[test]
+fn a_straggler_leaves_a_longer_interval() {
+    let mut job = Job::default();
+    job.run(&fixtures::interval(HOUR), 0, HOUR);
+    job.declare_every(
+        Every::Interval(Duration::from_secs(86_400)),
+        None,
+        HOUR + 50,
+    );
+    job.run(&fixtures::interval(2 * HOUR), 0, 2 * HOUR);
+    assert_eq!(job.next_due(2 * HOUR), at(DAY + 2 * HOUR));
+}
+
+#[test]
+fn a_declared_return_to_earlier_times_invents_no_missed_runs() {
+    const OFTEN: &str = "10 */2 * * *";
+    const RARELY: &str = "10 */6 * * *";
+    let mut job = Job::default();
+    job.run_by_cron(OFTEN, 10 * HOUR + 10);
+    job.declare(RARELY, 10 * HOUR + 22);
+    job.declare(OFTEN, 10 * HOUR + 27);
+    job.follow(RARELY, 10 * HOUR + 30, 2 * DAY + 12 * HOUR + 30);
+
+    job.declare(OFTEN, 2 * DAY + 12 * HOUR + 32);
+    job.run_by_cron(OFTEN, 2 * DAY + 14 * HOUR + 10);
+    assert_eq!(job.key.state(2 * DAY + 15 * HOUR).missed(), None);
+}
+
+#[test]
+fn only_a_declaration_that_changes_the_times_forgets_a_line_that_alternates() {
+    const LATER: &str = "45 2 * * *";
+    for (declared, missed) in [(AT_TWO, Some(1)), (LATER, None)] {
+        let mut job = Job::default();
+        for day in 1..=5 {
+            job.run_by_cron(AT_TWO, day * DAY + 2 * HOUR);
+            if day < 4 {
+                job.run_by_cron(LATER, day * DAY + 2 * HOUR + 45);
+            }
+        }
+
+        job.declare(declared, 5 * DAY + 2 * HOUR + 20);
+        job.run_by_cron(LATER, 5 * DAY + 2 * HOUR + 45);
+        let gap = job.key.state(5 * DAY + 3 * HOUR).missed();
+        assert_eq!(gap.map(|gap| gap.count), missed, "{declared}");
+    }
+}
