@@ -41,10 +41,13 @@ pub(super) fn exchange(path: &Path, text: &str) -> io::Result<()> {
 
     // Never open an existing file: in a shared directory it may be another user's link.
     // It may also be left over from an earlier process with this pid.
-    let mut file = File::create_new(&temporary).or_else(|_| {
-        fs::remove_file(&temporary)?;
-        File::create_new(&temporary)
-    })?;
+    let mut file = match File::create_new(&temporary) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            fs::remove_file(&temporary)?;
+            File::create_new(&temporary)?
+        }
+        created => created?,
+    };
 
     let result = file
         .write_all(text.as_bytes())

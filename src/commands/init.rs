@@ -17,7 +17,7 @@ const RETRY: Duration = Duration::from_millis(500);
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
-        output::print(&schema(&mut session)?)?;
+        output::print(&schema(&mut session.without_password())?)?;
         return Ok(Exit::SUCCESS);
     }
 

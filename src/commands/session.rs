@@ -110,6 +110,12 @@ impl Session {
         self
     }
 
+    /// Returns a session that does not log in, and so needs no password.
+    pub(super) fn without_password(mut self) -> Self {
+        self.sources.skip_password();
+        self
+    }
+
     /// Returns the settings, and prints their warnings once.
     pub(super) fn settings(&mut self) -> Result<&Settings, ConfigError> {
         self.settings_if_any()?

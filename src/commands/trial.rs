@@ -58,12 +58,14 @@ pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> 
 
     let renewed = store.renew(&grant, ttl, Revive::Refused);
     let renewed_at = clock::now();
-    store.release(&grant, End::Dropped, None)?;
+    let released = store.release(&grant, End::Dropped, None);
     let released_at = clock::now();
 
+    // The first error is the one that names the cause.
     if renewed? != Renewed::Extended {
         return Err(unavailable("a lease that was just granted is missing"));
     }
+    released?;
     Ok(Some(Trial {
         acquire: acquired_at - begun_at,
         renew: renewed_at - acquired_at,

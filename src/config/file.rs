@@ -238,7 +238,11 @@ impl ConfigFile {
     }
 
     /// Returns the layer of all values but the URL.
-    pub(super) fn layer(&self, has_login: bool) -> Result<Layer, ConfigError> {
+    pub(super) fn layer(
+        &self,
+        has_login: bool,
+        reads_password: bool,
+    ) -> Result<Layer, ConfigError> {
         let mut layer = Layer {
             password_file: Some(self.path.clone()),
             ..Layer::default()
@@ -249,6 +253,8 @@ impl ConfigFile {
 
         if has_login {
             self.add_fields(&mut layer);
+        }
+        if has_login && reads_password {
             self.add_password_source(&mut layer)?;
         }
         if let Some(entry) = self.get("connect-timeout") {

@@ -59,6 +59,7 @@ pub(crate) struct Sources {
     environment: Environment,
     /// Read on first use: `dblock check` in a job must work without access to it.
     file: OnceLock<Result<ConfigFile, ConfigError>>,
+    reads_password: bool,
 }
 
 impl Sources {
@@ -67,7 +68,14 @@ impl Sources {
             args: args.clone(),
             environment: Environment::of_process(),
             file: OnceLock::new(),
+            reads_password: true,
         }
+    }
+
+    /// Leaves the password's file alone, for a command that does not log in. Its user may not be
+    /// allowed to read that file.
+    pub(crate) fn skip_password(&mut self) {
+        self.reads_password = false;
     }
 
     /// Returns the sources of a process that has only these variables.
@@ -129,8 +137,8 @@ impl Sources {
         let has_login = address.value.login() != Login::None;
         let own = command_line(args, has_login)?
             .or(url_layer)
-            .or(environment.layer(has_login)?)
-            .or(file.layer(has_login)?);
+            .or(environment.layer(has_login && self.reads_password)?)
+            .or(file.layer(has_login, self.reads_password)?);
         let mut merged = mysql.complete(own);
         if address.value.scheme() == "postgres" {
             merged = postgres_options::complete(merged, environment)?;
@@ -219,6 +227,7 @@ impl Sources {
                 args: args.clone(),
                 environment: environment.clone(),
                 file: OnceLock::new(),
+                reads_password: true,
             };
             let (_, merged) = sources.merge()?.ok_or_else(nothing_configured)?;
             Ok(merged.fields)

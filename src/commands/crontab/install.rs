@@ -53,8 +53,9 @@ pub(super) fn install(
     }
 
     let outcome = outcome.unwrap_or_else(|| UNCHANGED.to_owned());
-    print_outcome(console, target, &outcome, result.is_ok())?;
+    let printed = print_outcome(console, target, &outcome, result.is_ok());
     result.context(outcome)?;
+    printed?;
     Ok(Exit::SUCCESS)
 }
 

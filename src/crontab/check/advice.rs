@@ -1,7 +1,7 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
 //! that nobody gets, a preference, a time zone or an option without effect, a check that chooses the
-//! host, a variable that cron refuses or must not mail, a slip in dblock's arguments, or a job that
-//! gives up when it sees dblock in `ps`.
+//! host, a variable that cron refuses or must not mail, a slip in dblock's arguments, a TTL that outlasts
+//! the next run, or a job that gives up when it sees dblock in `ps`.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
@@ -12,7 +12,7 @@ use super::passwords::mailed_passwords;
 use super::preferences::useless_preferences;
 use super::status::wrong_statuses;
 use super::variables::refused_variables;
-use crate::cli::{OPTIONS_OF_EVERY, advice_on_missing_every};
+use crate::cli::{self, OPTIONS_OF_EVERY, advice_on_missing_every};
 use crate::crontab::host::CronHost;
 use crate::crontab::note::{Advice, LineNote};
 use crate::crontab::read::alert::{Discarded, discarded_alerts};
@@ -20,6 +20,8 @@ use crate::crontab::read::directives::named_keys;
 use crate::crontab::read::locked::{Locked, mentions_dblock};
 use crate::crontab::read::scheduled::{scheduled, times_of};
 use crate::crontab::read::table::Table;
+use crate::durations;
+use crate::schedule::Every;
 
 /// Returns the advice, in the order of its lines.
 pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
@@ -41,6 +43,8 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
         .chain(stray_comments(table))
         .chain(ignored_zones(table))
         .chain(options_without_every(table))
+        .chain(variables_as_programs(table))
+        .chain(ttls_beyond_the_next_run(table))
         .chain(archivers_without_exec(table))
         .chain(on_calls)
         .chain(on_host_checks);
@@ -139,6 +143,43 @@ fn options_without_every<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
         let advice = advice_on_missing_every(&given)?;
         Some(job.note(format!(
             "{advice}, unless the settings have 'every' for this key"
+        )))
+    })
+}
+
+fn variables_as_programs<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let program = &Locked::of(job)?.command[0];
+        if !program.is_assignment() {
+            return None;
+        }
+
+        // The value may be a secret.
+        let (name, _value) = program.text.split_once('=')?;
+        Some(job.note(format!(
+            "dblock would take {name}=… for the program, and exit with 127; to set a variable, run \
+             env with it: write 'env' before {name}"
+        )))
+    })
+}
+
+fn ttls_beyond_the_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let locked = Locked::of(job)?;
+        let written = locked.value("ttl")?;
+        let ttl = durations::duration(written).ok()?;
+        let period = match cli::every(locked.value("every")?).ok()? {
+            Every::Calendar(calendar) => calendar.gaps().0,
+            Every::Interval(length) => length,
+        };
+        if ttl < period {
+            return None;
+        }
+
+        let half = humantime::format_duration(period / 2);
+        Some(job.note(format!(
+            "if its host dies, --ttl {written} keeps every other host from this run and the next; \
+             give it a --ttl below {half}"
         )))
     })
 }

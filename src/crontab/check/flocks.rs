@@ -8,6 +8,7 @@ use crate::crontab::read::job_line::JobLine;
 use crate::crontab::read::locked::Locked;
 use crate::crontab::read::steps::flocked_files;
 use crate::crontab::read::table::Table;
+use crate::durations;
 use crate::system::shell::quote;
 
 /// Returns a note for each file that several jobs of a converted crontab lock. It is about the first
@@ -38,12 +39,17 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
             ),
         };
 
+        // With the default TTL, the inner lease would be lost in an outage that the outer one survives.
+        let ttl = match longest_ttl(&jobs) {
+            Some(ttl) => format!(" --ttl {}", quote(&ttl)),
+            None => String::new(),
+        };
         notes.push(LineNote::new(
             number(jobs[0].line),
             format!(
                 "this job and {others} lock {file} with flock, which does not keep them apart on two \
                  hosts; first convert the crontab, and only then, in {all} and on each host, write 'dblock run \
-                 --key {} --wait --' in place of flock and its file; for flock -n, write '--quiet --busy-exit 0' \
+                 --key {}{ttl} --wait --' in place of flock and its file; for flock -n, write '--quiet --busy-exit 0' \
                  in place of --wait",
                 quote(&file)
             ),
@@ -54,4 +60,11 @@ pub(crate) fn shared_flocks(table: &Table<'_>, number: impl Fn(usize) -> usize) 
 
 fn key_of(job: &JobLine<'_>) -> Option<String> {
     Locked::of(job)?.value("key").map(str::to_owned)
+}
+
+/// Returns the longest `--ttl` of these entries, as it is written.
+fn longest_ttl(jobs: &[&JobLine<'_>]) -> Option<String> {
+    jobs.iter()
+        .filter_map(|job| Locked::of(job)?.value("ttl").map(str::to_owned))
+        .max_by_key(|ttl| durations::duration(ttl).ok())
 }

@@ -11,6 +11,7 @@ use super::mismatch;
 use super::past::RUNS;
 use super::suggestions::{self, Rerun};
 use crate::lock::{Ending, Entry, Holder, Kind, State};
+use crate::masking::without_passwords;
 use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::{plain, rough};
 use crate::records::journal::Missed;
@@ -308,9 +309,13 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
 }
 
 fn describe_ending(run: &Entry) -> String {
-    match (run.ending, run.status, run.signal) {
-        (Ending::Exited, Some(status), _) => format!("exit {status}"),
-        (Ending::Signaled, _, Some(signal)) => signals::name(signal),
+    match (run.ending, run.status, run.signal, &run.reason) {
+        (Ending::Exited, Some(status), ..) => format!("exit {status}"),
+        (Ending::Signaled, _, Some(signal), _) => signals::name(signal),
+        (Ending::NotStarted, _, _, Some(why)) => {
+            // Earlier versions have stored the program's name with any secret in it.
+            format!("{}: {}", run.ending.as_str(), without_passwords(why))
+        }
         (ending, ..) => ending.as_str().to_owned(),
     }
 }

@@ -156,9 +156,10 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
              one, or {PORT}",
             refusal.status
         )),
-        EXHAUSTED if says("space exceeded") => {
-            transient("is full: compact and defragment it, then run 'etcdctl alarm disarm'")
-        }
+        EXHAUSTED if says("space exceeded") => transient(
+            "is full: compact and defragment it, then run 'etcdctl alarm disarm'; to keep \
+                       it from filling up again, start it with --auto-compaction-retention=1h",
+        ),
         _ if says("no leader") => {
             transient("has no leader: more than half of the cluster's members must be up")
         }

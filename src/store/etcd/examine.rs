@@ -25,7 +25,8 @@ fn judge(status: &Body) -> Vec<Finding> {
             "space",
             "the alarm NOSPACE is raised",
             "the server is full: it grants and renews no lease",
-            "compact and defragment it, then run 'etcdctl alarm disarm'",
+            "compact and defragment it, then run 'etcdctl alarm disarm';\n\
+             to keep it from filling up again, start it with --auto-compaction-retention=1h",
         )
     } else {
         Finding::fine("space", "no alarm")

@@ -39,7 +39,7 @@ fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
     if !scheduled.is_empty() {
         let jobs = some_of(&scheduled);
         text += &format!(
-            ". The outage has held up {jobs}; you will be told of each due time that is lost"
+            ". The outage has held up {jobs}; you will be told of each lost due time that --grace does not allow for"
         );
     }
     if !up.unscheduled.is_empty() {

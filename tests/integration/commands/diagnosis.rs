@@ -166,3 +166,18 @@ fn missing_tables_may_need_an_administrator() {
         "may not create tables, ask an administrator",
     );
 }
+
+#[test]
+fn status_and_alert_say_why_a_job_was_not_started() {
+    let store = TestStore::embedded();
+    for _ in 0..2 {
+        let run = store.run("k").args(["--", "no-such-program"]);
+        run.run().code(127);
+    }
+
+    for command in ["status", "alert"] {
+        let output = store.dblock().arg(command).run();
+        let cause = "(not-started: command not found: no-such-program)";
+        assert!(output.text().contains(cause), "{output:?}");
+    }
+}

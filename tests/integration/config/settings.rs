@@ -581,3 +581,24 @@ fn denied_user_learns_who_may_read_the_files() {
         output.one_line(&["only nobody may read it", "sudo -u nobody dblock status"]);
     }
 }
+
+#[test]
+fn printing_the_statements_needs_no_password() {
+    let directory = crate::support::cleanup::directory();
+    let config = directory.path().join("config.toml");
+    let settings = "url = 'postgres://jobs@127.0.0.1:1/ops'\npassword-file = '/nonexistent'\n";
+    fs::write(&config, settings).expect("a file");
+
+    let by_file = Dblock::unconfigured().env("DBLOCK_CONFIG", &config);
+    let by_variable = Dblock::unconfigured()
+        .env("DBLOCK_URL", "mysql://jobs@127.0.0.1:1/ops")
+        .env("DBLOCK_PASSWORD_FILE", "/nonexistent");
+    for call in [by_file, by_variable] {
+        let output = call.args(["init", "--print-sql"]).run().code(0).quiet();
+        let sql = output.text();
+        assert!(
+            sql.contains("CREATE TABLE") && sql.contains("jobs"),
+            "{sql}"
+        );
+    }
+}

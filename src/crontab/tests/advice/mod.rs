@@ -75,6 +75,24 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
 }
 
 #[test]
+fn a_variable_as_the_program_and_a_long_ttl_are_pointed_out_and_are_no_mistakes() {
+    let table = r#"
+        0 2 * * * RUN RAILS_ENV=production /opt/job => write 'env' before RAILS_ENV
+        0 2 * * * RUN env RAILS_ENV=production /opt/job =>
+        0 2 * * * RAILS_ENV=production RUN /opt/job =>
+        0 2 * * * RUN /opt/a=b =>
+        */2 * * * * dblock run -k k --every '*/2 * * * *' --ttl 5m -- /opt/job => --ttl below 1m
+        */5 * * * * dblock run -k k --every 5m --ttl 5m -- /opt/job => --ttl below 2m 30s
+        0,1 2 * * * dblock run -k k --every '0,1 2 * * *' --ttl 1m -- /opt/job => --ttl below 30s
+        */5 * * * * dblock run -k k --every '*/5 * * * *' --ttl 4m -- /opt/job =>
+        * * * * * dblock run -k k --every '* * * * *' -- /opt/job =>
+        * * * * * dblock run -k k --ttl 5m -- /opt/service =>"#;
+    for (text, words) in cases(table) {
+        assert_only_advice(&text, words);
+    }
+}
+
+#[test]
 fn a_variable_that_cron_cannot_read_is_pointed_out_and_is_no_mistake() {
     let table = r#"
         MAILTO="" # no mail => one pair of quotes
@@ -191,4 +209,12 @@ fn the_advice_on_a_shared_flock_names_every_entry() {
         "those of lines 2, 3",
         &text,
     );
+}
+
+#[test]
+fn the_advice_on_a_shared_flock_has_the_longest_ttl_of_the_entries() {
+    let text = format!("{START}a --ttl 90s -- flock /l a\n{START}b --ttl 5m -- flock /l b\n");
+    let table = Table::read(&text, None, &FakeHost).expect(&text);
+    let notes = shared_flocks(&table, |line| line);
+    assert_one_note(&notes, "'dblock run --key /l --ttl 5m --wait --'", &text);
 }

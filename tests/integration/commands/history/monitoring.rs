@@ -154,3 +154,19 @@ fn an_alarm_without_a_server_is_unknown() {
         status.code(64).stdout("");
     }
 }
+
+#[test]
+fn a_folder_that_may_not_be_written_is_not_called_missing() {
+    let store = TestStore::embedded();
+    // Without its capabilities, root is a user like any other.
+    let script = "mkdir -m 555 \"$FOLDER\"
+        [ $(id -u) != 0 ] || as='setpriv --bounding-set -all --inh-caps -all'
+        $as dblock metrics --output \"$FOLDER/dblock.prom\"";
+    let output = store
+        .shell(script)
+        .env("FOLDER", store.file("closed"))
+        .run();
+    output
+        .code(78)
+        .one_line(&["dblock.prom: Permission denied"]);
+}
