@@ -84,7 +84,7 @@ impl KeyCondition {
         };
 
         let job = &schedule.job;
-        let lost = job.due_at();
+        let lost = job.first_open_due_time();
         let period = job.next_due(lost).since(lost);
         // The next due time's own grace can be far longer: with `*/5 9-17 * * *`, that of 17:55
         // follows from the whole night.

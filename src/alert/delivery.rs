@@ -104,7 +104,7 @@ impl Round {
         Ok(())
     }
 
-    /// Writes each [`KeyUpdate::entry_meanwhile`] of a batch that is about to be delivered.
+    /// Writes each [`KeyUpdate::entry_before_delivery`] of a batch that is about to be delivered.
     fn record_attempt(
         &self,
         batch: &[KeyUpdate],
@@ -113,7 +113,7 @@ impl Round {
     ) -> Result<(), Error> {
         let entries = batch
             .iter()
-            .filter_map(|update| Some((&update.key, update.entry_meanwhile.as_ref()?)));
+            .filter_map(|update| Some((&update.key, update.entry_before_delivery.as_ref()?)));
         let slots = stored.ledger.update(entries);
         self.write_pages(&stored.ledger, slots, io)
     }

@@ -96,9 +96,9 @@ impl Incident<'_> {
             }
         };
 
-        // Version 0.2.2 would end maintenance at once, even if it is held open.
+        // Version 0.2.2 would end maintenance at once, even with fake flapping.
         if is_news && !legacy::overlooks_open_due_time(self.facts) {
-            self.announce(new);
+            self.announce_maintenance(new);
         }
     }
 
@@ -111,7 +111,7 @@ impl Incident<'_> {
             .kind()
             .is_some_and(|kind| kind != DiagnosisKind::Mismatch)
             && self.facts.is_due()
-            && !self.is_closed();
+            && !self.is_retired_or_resolved();
         let awaits_success = (is_running || is_merely_due) && !self.has_succeeded_since();
         if awaits_success || legacy::would_contradict_recovery(sent, self.facts) {
             return;
@@ -128,7 +128,7 @@ impl Incident<'_> {
             is_running && !has_new_gap && flapping::stable_for(&self.entry, self.now) < STABLE_MIN;
         let is_over = matches!(sent, Sent::Maintenance(_))
             || flapping::is_stable(&self.entry, self.now)
-            || self.is_closed();
+            || self.is_retired_or_resolved();
         if is_over && !awaits_result {
             self.recover();
         } else {
@@ -172,7 +172,7 @@ impl Incident<'_> {
     }
 
     /// Returns whether a person has ended the trouble, with `dblock retire` or `dblock resolve`.
-    fn is_closed(&self) -> bool {
+    fn is_retired_or_resolved(&self) -> bool {
         let facts = self.facts;
         let past = facts.past;
         let is_unknown = facts.rows.is_empty() && past.last.is_none() && past.success.is_none();
@@ -202,7 +202,7 @@ impl Incident<'_> {
 
     /// Sends maintenance. The ledger records maintenance even if the notification warns of a restore,
     /// so that no host announces the block again.
-    fn announce(&mut self, alert: Alert) {
+    fn announce_maintenance(&mut self, alert: Alert) {
         self.record(&alert);
         let alert = maintenance::with_restore(alert, self.causes.restore, self.facts);
         self.notifications.push(Notification::Trouble(alert));
@@ -308,7 +308,7 @@ impl Incident<'_> {
         let ended_long_ago = entry
             .stable_since()
             .is_none_or(|since| self.now.since(since) >= MEMORY);
-        if entry.kinds_sent() == 0 || ended_long_ago || self.is_closed() {
+        if entry.kinds_sent() == 0 || ended_long_ago || self.is_retired_or_resolved() {
             self.entry.forget_details();
         }
     }

@@ -57,7 +57,9 @@ pub(super) fn overlooks_open_due_time(facts: Facts<'_>) -> bool {
     let Some(resolution) = &job.records.resolution else {
         return false;
     };
-    job.due_at() <= resolution.at && job.is_overdue() && !job.was_due_after(resolution.at)
+    job.first_open_due_time() <= resolution.at
+        && job.is_overdue()
+        && !job.was_due_after(resolution.at)
 }
 
 /// A critical incident never becomes a warning, because version 0.2.2 would raise it again each time.

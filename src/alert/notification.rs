@@ -152,9 +152,10 @@ pub(crate) struct KeyUpdate {
     pub notifications: Vec<Notification>,
     /// What the recipient will know afterwards.
     pub entry: LedgerEntry,
-    /// What to record before the delivery. A command that fails may have passed on a part of its
-    /// message, such as the beginning of an incident that would then never be resolved.
-    pub entry_meanwhile: Option<LedgerEntry>,
+    /// The old entry, with a note that a beginning or an end is about to be sent. A command that fails
+    /// may have passed on a part of its message: it pages for FAILING at 02:05, and then exits with 1.
+    /// If the job is well at 02:10, only this note shows that the recipient needs a recovery.
+    pub entry_before_delivery: Option<LedgerEntry>,
     /// The last missed due time, if this update deals with it.
     pub last_miss: Option<StoreTime>,
     /// The due time of the last restart that this update sends.

@@ -37,7 +37,7 @@ impl Recipient {
             now,
         );
         if self.is_failing {
-            self.entry = update.entry_meanwhile.expect("a beginning or an end");
+            self.entry = update.entry_before_delivery.expect("a beginning or an end");
         } else {
             self.entry = update.entry;
         }

@@ -34,6 +34,7 @@ pub(super) fn updates_for(
         let facts = overview.facts(key);
         let stored = known.get(key).cloned().unwrap_or_default();
         let mut before = memory.incidents.recall(facts, stored);
+        // A host of version 0.2.4 drops this time from the ledger, and the warning would be sent again.
         before.set_last_unserved(before.last_unserved().max(memory.last_unserved(key)));
 
         let causes = memory.causes(facts, &before);
@@ -85,25 +86,36 @@ pub(super) fn follow_incident(
         entry: before.clone(),
         notifications: Vec::new(),
     };
-    incident.entry.release_hold();
+    // Fake flapping is meant only for version 0.2.2: see below. Here it would delay the recovery.
+    incident.entry.clear_fake_flapping();
+    // Forget an old incident before new trouble is compared with it. If a job has recovered at 02:00,
+    // and the first round after 14:00 finds it failing, that is a new incident and not flapping.
     incident.forget_if_finished();
 
+    // A gap is observed before `advance`, because it may put off the recovery of a flapping job. It is
+    // sent afterwards, because it may join a notification that `advance` adds.
     let gap = NewGap::observe(&mut incident);
     let condition =
         KeyCondition::of(overview, key, causes).unless_next_start_is_near(incident.facts);
     incident.advance(condition, gap.is_some());
     let last_miss = gap.and_then(|gap| gap.notify(&mut incident));
 
+    // `advance` may just have ended an incident that need not be remembered, as when the job was retired.
+    // Its details then go with the write that records the recovery, and not a round later.
     incident.forget_if_finished();
+
+    // Say `resolve` at 02:10 has left the due time 02:00 open, and this host sends NOT TRIED after the
+    // grace. A host of version 0.2.2 sees a success at 02:10, and would answer with a recovery. It holds
+    // that back if the job seems to be flapping.
     if legacy::overlooks_open_due_time(incident.facts) {
-        incident.entry.hold_open();
+        incident.entry.fake_flapping();
     }
 
     let begun_or_ended = incident
         .notifications
         .iter()
         .find_map(Notification::begins_or_ends);
-    let entry_meanwhile = begun_or_ended.map(|diagnosis| {
+    let entry_before_delivery = begun_or_ended.map(|diagnosis| {
         let mut entry = before.clone();
         entry.set_unconfirmed(Some(diagnosis));
         entry
@@ -111,7 +123,7 @@ pub(super) fn follow_incident(
 
     KeyUpdate {
         key: key.clone(),
-        entry_meanwhile,
+        entry_before_delivery,
         entry: incident.entry.tidied(),
         last_miss,
         last_restart: None,

@@ -168,7 +168,7 @@ impl Afterwards {
         Self {
             now: now.store_time(),
             has_expired_lease: holders.iter().any(|row| row.state == State::Expired),
-            due_at: ScheduleState::of(rows, now).map(|state| state.job.due_at()),
+            due_at: ScheduleState::of(rows, now).map(|state| state.job.first_open_due_time()),
         }
     }
 }

@@ -90,7 +90,7 @@ impl<'a> Facts<'a> {
     /// Returns whether the job has a due time that has come, and has had no success.
     pub(crate) fn is_due(&self) -> bool {
         self.schedule
-            .is_some_and(|state| state.job.due_at() <= state.job.now)
+            .is_some_and(|state| state.job.first_open_due_time() <= state.job.now)
     }
 
     /// Returns the due time of the next run. This is in the past only if the first start for that due
@@ -102,7 +102,7 @@ impl<'a> Facts<'a> {
         Some(if has_had_its_chance {
             job.coming_due_time()
         } else {
-            job.due_at()
+            job.first_open_due_time()
         })
     }
 
@@ -133,7 +133,7 @@ impl<'a> Facts<'a> {
         };
         job.is_overdue()
             && job.failed_at().is_none()
-            && self.has_missed_its_chance_after(job.due_at())
+            && self.has_missed_its_chance_after(job.first_open_due_time())
             && self.has_confirmed_mismatch()
     }
 

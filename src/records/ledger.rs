@@ -17,9 +17,9 @@ const PAGE_OVERHEAD: usize = 110;
 /// The characters that an entry may use beside its key: at most 135 without its details.
 const ENTRY_OVERHEAD: usize = 285;
 
-/// The stable time that marks an incident as [held open](LedgerEntry::hold_open). A job that flaps never
+/// The stable time that marks [fake flapping](LedgerEntry::fake_flapping). A job that really flaps never
 /// needs more than 12 hours.
-const HELD_OPEN_MILLIS: u64 = 13 * 3_600_000;
+const FAKE_FLAPPING_MILLIS: u64 = 13 * 3_600_000;
 
 /// What the recipient knows about a key. Kinds of trouble are names, because a later version may have more.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -210,15 +210,15 @@ impl LedgerEntry {
 
     /// Keeps a version that sees no trouble from ending the open incident. That version then treats
     /// the job as flapping, and waits for it to be stable. A job that really flaps needs no change.
-    pub(crate) fn hold_open(&mut self) {
+    pub(crate) fn fake_flapping(&mut self) {
         if self.trouble.is_some() && self.details.stable_millis_needed == 0 {
-            self.details.stable_millis_needed = HELD_OPEN_MILLIS;
+            self.details.stable_millis_needed = FAKE_FLAPPING_MILLIS;
         }
     }
 
-    /// Undoes [`Self::hold_open`], and drops the stable time that such a version has begun.
-    pub(crate) fn release_hold(&mut self) {
-        if self.details.stable_millis_needed == HELD_OPEN_MILLIS {
+    /// Undoes [`Self::fake_flapping`], and drops the stable time that such a version has begun.
+    pub(crate) fn clear_fake_flapping(&mut self) {
+        if self.details.stable_millis_needed == FAKE_FLAPPING_MILLIS {
             self.details.stable_millis_needed = 0;
             self.details.stable_since = None;
         }
@@ -542,11 +542,11 @@ mod tests {
     #[test]
     fn an_incident_is_held_open_in_the_words_of_earlier_versions() {
         let mut entry = failing(day(1));
-        entry.hold_open();
+        entry.fake_flapping();
         let text = r#"{"trouble":"FAILING","at":86400000,"story":{"needed":46800000}}"#;
         assert_eq!(codec::encode(&entry), text);
         entry.note_stable(day(2));
-        entry.release_hold();
+        entry.clear_fake_flapping();
         assert_eq!(entry, failing(day(1)));
     }
 }

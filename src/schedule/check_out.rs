@@ -209,7 +209,10 @@ impl ScheduledJob {
 
     /// Returns whether the job is neither due nor overdue sooner than by the `other` records.
     fn is_expected_no_sooner_than(&self, other: &Self) -> bool {
-        let (due, other_due) = (self.due_at_current_times(), other.due_at_current_times());
+        let (due, other_due) = (
+            self.first_open_in_current_schedule(),
+            other.first_open_in_current_schedule(),
+        );
         due >= other_due && due + self.grace(due) >= other_due + other.grace(other_due)
     }
 }

@@ -96,7 +96,10 @@ impl ScheduleState {
             return None;
         }
 
-        let next = self.job.due_at_current_times().taken_as_host_time();
+        let next = self
+            .job
+            .first_open_in_current_schedule()
+            .taken_as_host_time();
         let mut line =
             ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next);
         line.alternates = known.iter().any(|other| {

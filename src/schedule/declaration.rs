@@ -109,7 +109,7 @@ impl DeclaredJob {
 /// Returns a moment up to half a period before the first due time without a success. Counting from there
 /// keeps that run expected, even if an edit or a new zone moves it into the past.
 fn before_open_due_time(job: &ScheduledJob) -> StoreTime {
-    let open = job.due_at();
+    let open = job.first_open_due_time();
     (open - job.period(open) / 2).max(job.since()).min(job.now)
 }
 
@@ -231,7 +231,7 @@ mod tests {
     fn a_declared_job_is_overdue_if_its_first_due_time_passes() {
         let mut key = TestKey::default();
         declare_on(&mut key, "web-1", HOURLY, 70);
-        assert_eq!(key.state(70).job.due_at(), at(120));
+        assert_eq!(key.state(70).job.first_open_due_time(), at(120));
         assert!(!key.state(135).job.is_overdue());
         assert!(key.state(136).job.is_overdue());
     }
@@ -240,7 +240,7 @@ mod tests {
     fn a_new_zone_begins_when_it_is_declared() {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "web-1", IN_INDIA, 110);
-        assert_eq!(key.state(110).job.due_at(), at(150));
+        assert_eq!(key.state(110).job.first_open_due_time(), at(150));
     }
 
     #[test]
@@ -249,9 +249,9 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         for minute in [115, 125, 130] {
             declare_on(&mut key, "web-1", IN_CHATHAM, minute);
-            assert_eq!(key.state(minute).job.due_at(), at(135));
+            assert_eq!(key.state(minute).job.first_open_due_time(), at(135));
             declare_on(&mut key, "web-1", HOURLY, minute);
-            assert_eq!(key.state(minute).job.due_at(), at(135));
+            assert_eq!(key.state(minute).job.first_open_due_time(), at(135));
         }
     }
 
@@ -263,14 +263,14 @@ mod tests {
             .in_other_zones
             .push(IN_INDIA.parse().expect("a calendar"));
         declare_job(&mut key, "web-1", &in_either, 100);
-        assert_eq!(key.state(100).job.due_at(), at(120));
+        assert_eq!(key.state(100).job.first_open_due_time(), at(120));
         let before = key.rows.clone();
         declare_job(&mut key, "web-1", &in_either, 110);
         assert_eq!(key.rows, before);
 
         declare_on(&mut key, "web-1", HOURLY, 111);
         declare_job(&mut key, "web-1", &in_either, 112);
-        assert_eq!(key.state(112).job.due_at(), at(150));
+        assert_eq!(key.state(112).job.first_open_due_time(), at(150));
     }
 
     #[test]
@@ -288,7 +288,7 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 110);
-        assert_eq!(key.state(110).job.due_at(), at(150));
+        assert_eq!(key.state(110).job.first_open_due_time(), at(150));
         assert_eq!(key.state(110).job.last_host(), Some("web-1"));
     }
 
@@ -299,7 +299,7 @@ mod tests {
             let mut key = TestKey::with_successes(&[60]);
             declare_on(&mut key, "web-1", "CRON_TZ=UTC 50 * * * *", minute);
             key.check_out(&fixtures::lease(2, 28), 0, &hourly(120), 148);
-            assert_eq!(key.state(148).job.due_at(), at(170));
+            assert_eq!(key.state(148).job.first_open_due_time(), at(170));
         }
     }
 
@@ -373,14 +373,14 @@ mod tests {
             ..job(HOURLY)
         };
         declare_job(&mut key, "web-1", &rare, 70);
-        assert_eq!(key.state(70).job.due_at(), at(670));
+        assert_eq!(key.state(70).job.first_open_due_time(), at(670));
     }
 
     #[test]
     fn a_declaration_from_a_zone_that_is_due_sooner_moves_nothing() {
         let mut key = TestKey::with_successes(&[60]);
         declare_on(&mut key, "runner", IN_INDIA, 70);
-        assert_eq!(key.state(70).job.due_at(), at(120));
+        assert_eq!(key.state(70).job.first_open_due_time(), at(120));
     }
 
     #[test]
@@ -391,7 +391,7 @@ mod tests {
             ..job(IN_INDIA)
         };
         declare_job(&mut key, "runner", &named, 70);
-        assert_eq!(key.state(70).job.due_at(), at(90));
+        assert_eq!(key.state(70).job.first_open_due_time(), at(90));
     }
 
     #[test]

@@ -103,7 +103,7 @@ impl Job {
     }
 
     fn next_due(&self, minute: u32) -> StoreTime {
-        self.key.state(minute).job.due_at()
+        self.key.state(minute).job.first_open_due_time()
     }
 }
 
@@ -294,7 +294,7 @@ fn a_straggler_that_fails_is_a_failed_run_of_the_job() {
 
     let state = job.key.state(10 * HOUR + 1);
     assert_eq!(state.job.failed_at(), Some(at(10 * HOUR)));
-    assert_eq!(state.job.due_at(), at(DAY + 3 * HOUR));
+    assert_eq!(state.job.first_open_due_time(), at(DAY + 3 * HOUR));
 }
 
 #[test]

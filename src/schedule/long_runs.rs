@@ -26,6 +26,9 @@ impl ScheduleState {
         let job = &self.job;
         let overrun = self.overrun()?;
         let due = overrun.skipped?.taken_as_store_time();
+        // Only the last due time during the long run may still get a run of its own. If an hourly job
+        // runs from 01:00 to 03:10, 02:00 is skipped for certain. If it runs until 02:10, a host that
+        // is waiting may yet run it for 02:00.
         if overrun.skipped != overrun.open {
             return Some(due);
         }

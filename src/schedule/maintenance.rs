@@ -36,7 +36,7 @@ impl ScheduleState {
         // Each start of an interval job is its own due time, so use the due time that the store
         // expects: one interval after the last run.
         let (due_at, is_on_time) = if start.is_interval() {
-            let due_at = self.job.due_at();
+            let due_at = self.job.first_open_due_time();
             let started = start.started.taken_as_store_time();
             (due_at, !self.job.is_past_grace(due_at, started))
         } else {
@@ -60,8 +60,8 @@ impl ScheduleState {
     /// Keeps the first open due time excused when a change of zone moves it. The state `before` the
     /// change decides whether maintenance covers that due time, because cron used the old times.
     pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
-        let old = before.job.due_at();
-        let new = self.job.due_at();
+        let old = before.job.first_open_due_time();
+        let new = self.job.first_open_due_time();
         if let Some(mut maintenance) = self.coverage.maintenance()
             && before.is_maintenance(old, old)
             && !self.is_maintenance(new, new)
@@ -127,7 +127,7 @@ impl ScheduleState {
     /// no chance to succeed since.
     pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
         let until = self.end_of_maintenance()?;
-        let due_at = self.job.due_at();
+        let due_at = self.job.first_open_due_time();
         if due_at > until || !self.is_maintenance(due_at, due_at) {
             return None;
         }
@@ -149,7 +149,7 @@ impl ScheduleState {
     /// then run the job.
     pub(crate) fn put_off_until(&self, end: StoreTime, is_running: bool) -> Option<StoreTime> {
         let job = &self.job;
-        let due = job.open_due_time_before(end)?;
+        let due = job.last_open_due_time(end)?;
         let has_had_its_run =
             job.may_have_begun(due, job.now) && (is_running || job.failed_at() >= Some(due));
         if end > job.end_of_wait(due) || has_had_its_run {

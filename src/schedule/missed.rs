@@ -34,7 +34,9 @@ impl ScheduleState {
     /// Returns the first and the last due time of each known gap, including the current one.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = (StoreTime, StoreTime)> {
         let job = &self.job;
-        let current = job.is_overdue().then(|| (job.due_at(), job.now));
+        let current = job
+            .is_overdue()
+            .then(|| (job.first_open_due_time(), job.now));
         job.records.gaps().chain(current)
     }
 
@@ -47,9 +49,9 @@ impl ScheduleState {
         // been for that due time.
         let resolution = job.records.resolution.as_ref();
         // A host with a fast clock may have finished before that due time.
-        let by_fast_clock = at + default_grace(job.period(job.due_at()));
+        let by_fast_clock = at + default_grace(job.period(job.first_open_due_time()));
         if resolution.is_some_and(|it| it.at >= at)
-            && !job.may_have_begun(job.due_at(), by_fast_clock)
+            && !job.may_have_begun(job.first_open_due_time(), by_fast_clock)
         {
             return false;
         }
@@ -106,7 +108,7 @@ impl ScheduleState {
 
         // A run for a later due time is outside the window anyway.
         let is_in_window = run.due.taken_as_store_time() <= maintenance.until;
-        let first = job.due_at();
+        let first = job.first_open_due_time();
         if is_in_window && !is_settled && self.is_maintenance(first, first) {
             self.coverage
                 .set_maintenance(Some(maintenance.after_failure(first)));
@@ -141,7 +143,7 @@ impl ScheduleState {
         }
 
         let before_edit = self.job.records.overdue_edit().map(|edit| edit.missed);
-        let gap = match (before_edit, self.missed_at_current_times(start)) {
+        let gap = match (before_edit, self.missed_in_current_schedule(start)) {
             (Some(earlier), None) if start.replaces(earlier.last) => earlier.without_last()?,
             (earlier, later) => Missed::join(earlier, later)?,
         };
@@ -153,8 +155,8 @@ impl ScheduleState {
 
     /// Returns the gap under the job's current times. An undeclared edit has no known date, so the gap
     /// then begins once both the old and the new line were due, and counts the rarer line's due times.
-    fn missed_at_current_times(&self, start: &ScheduledStart) -> Option<Missed> {
-        let open = self.job.due_at_current_times();
+    fn missed_in_current_schedule(&self, start: &ScheduledStart) -> Option<Missed> {
+        let open = self.job.first_open_in_current_schedule();
         let first = match start.calendar() {
             Some(calendar) => self
                 .first_due_time_in_own_zone(calendar)
@@ -178,7 +180,7 @@ impl ScheduleState {
     /// Returns the first due time without a success, if a host has started the job for it, and the due time
     /// of `start` is too far away to replace it. Such a due time stays missed even if the line is edited.
     fn started_due_time_before(&self, start: &ScheduledStart) -> Option<StoreTime> {
-        let first = self.job.due_at_current_times();
+        let first = self.job.first_open_in_current_schedule();
         let records = self.job.records.due_times();
         let was_started = records
             .iter()
@@ -197,7 +199,7 @@ impl ScheduleState {
             return None;
         }
 
-        let due = calendar.last(self.job.due_at_current_times());
+        let due = calendar.last(self.job.first_open_in_current_schedule());
         let known_since = match self.job.records.overdue_edit() {
             Some(edit) => edit.at,
             None => self.job.since(),
@@ -214,7 +216,11 @@ impl ScheduledJob {
         }
 
         let before_edit = self.records.overdue_edit().map(|edit| edit.missed);
-        let lately = Missed::until(self.due_at_current_times(), self.now, &self.every());
+        let lately = Missed::until(
+            self.first_open_in_current_schedule(),
+            self.now,
+            &self.every(),
+        );
         Missed::join(before_edit, lately)
     }
 

@@ -64,7 +64,7 @@ impl ScheduledJob {
 
         self.is_overdue()
             || self.failed_at().is_some()
-            || (is_hindered && self.due_at() <= self.now)
+            || (is_hindered && self.first_open_due_time() <= self.now)
     }
 
     /// Returns a start for the latest due time, or for the one before it if the latest may yet get its
@@ -92,7 +92,8 @@ impl ScheduledJob {
     /// Returns the stamp that a resolution covers. For a failed manual run of an interval job that was
     /// not yet due, this is the run's own short stamp, so the scheduler's next run still happens.
     fn stamp_to_resolve(&self, start: &ScheduledStart) -> Stamp {
-        let is_early = start.is_interval() && start.due_at.taken_as_store_time() < self.due_at();
+        let is_early =
+            start.is_interval() && start.due_at.taken_as_store_time() < self.first_open_due_time();
         match self.records.last_tried_due() {
             Some(tried) if is_early && tried.stamp.at == start.due_at => tried.stamp,
             _ => start.stamp(),
@@ -104,7 +105,7 @@ impl ScheduledJob {
     fn latest_time_of_interval(&self) -> StoreTime {
         let known = match self.records.last_tried_due() {
             Some(tried) if self.failed_at().is_some() => tried.stamp.at.taken_as_store_time(),
-            _ => self.due_at(),
+            _ => self.first_open_due_time(),
         };
 
         let into_interval = to_millis(self.now.since(known)) % to_millis(self.interval()).max(1);

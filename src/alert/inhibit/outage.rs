@@ -110,7 +110,7 @@ impl Outage {
 
     /// Returns the last due time within the outage, if the job has had no success since.
     fn lost_due_time(&self, facts: Facts<'_>) -> Option<StoreTime> {
-        let due = facts.schedule?.job.open_due_time_before(self.ended)?;
+        let due = facts.schedule?.job.last_open_due_time(self.ended)?;
         (due >= self.last_seen).then_some(due)
     }
 
@@ -184,7 +184,7 @@ impl Outage {
             return false;
         }
 
-        let Some(due) = job.open_due_time_before(self.ended) else {
+        let Some(due) = job.last_open_due_time(self.ended) else {
             return false;
         };
         let is_due_again_soon = job.next_due(due).since(self.ended) <= RECOVERY;
@@ -195,7 +195,7 @@ impl Outage {
     /// Returns the diagnosis of a job that needs a person, with the outage as its cause, unless the job
     /// had lost a run before that.
     pub(in crate::alert) fn restate(&self, diagnosis: &Diagnosis, facts: Facts<'_>) -> Diagnosis {
-        let first_open = facts.schedule.map(|state| state.job.due_at());
+        let first_open = facts.schedule.map(|state| state.job.first_open_due_time());
         if first_open.is_some_and(|due| due < self.last_seen) && !self.has_stopped_a_run(facts) {
             return diagnosis.clone();
         }

@@ -25,7 +25,9 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
             continue;
         }
 
-        let is_running = state.job.may_have_begun(state.job.due_at(), state.job.now)
+        let is_running = state
+            .job
+            .may_have_begun(state.job.first_open_due_time(), state.job.now)
             && session
                 .rows(&key)
                 .is_ok_and(|rows| rows.iter().any(Holder::is_running));

@@ -394,7 +394,7 @@ fn late(facts: Facts<'_>) -> Option<Diagnosis> {
     } else if let Some(at) = facts.past.refused_at {
         headline += &format!(", the key was busy at {}", facts.time(at));
     } else if let Some((host, at)) = schedule.advice().last_start()
-        && at >= schedule.job.due_at()
+        && at >= schedule.job.first_open_due_time()
     {
         headline += &format!(", {host} started it at {} without a result", facts.time(at));
     }

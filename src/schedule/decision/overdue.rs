@@ -1,4 +1,14 @@
 //! When a job is due next, and when it is overdue. Times are by the store's clock.
+//!
+//! A due time is *open* until the job has succeeded for it or a later one, or a person has resolved it.
+//! Take a job with the times `0 * * * *` that last succeeded for 01:00. At 03:20:
+//!
+//! | method | returns |
+//! |---|---|
+//! | `first_open_due_time()`, `start_of_grace()` | 02:00 |
+//! | `last_open_due_time(now)` | 03:00 |
+//! | `coming_due_time()` | 04:00 |
+//! | `late()` | 80 minutes |
 
 use std::time::Duration;
 
@@ -16,7 +26,7 @@ impl ScheduledJob {
 
     /// Returns the time since the job was due, if it is overdue.
     pub(crate) fn late(&self) -> Option<Duration> {
-        let due = self.late_from()?;
+        let due = self.start_of_grace()?;
 
         // A job that was overdue before an edit stays overdue, even if its new times have a longer
         // default grace.
@@ -28,26 +38,29 @@ impl ScheduledJob {
         Some(self.now.since(due))
     }
 
-    /// Returns the moment from which the job counts as late. May return `None` if that lies in the
-    /// future.
-    fn late_from(&self) -> Option<StoreTime> {
-        if self.first_declared().is_some() {
-            return Some(self.due_at());
+    /// Returns the moment from which the grace counts. That is the first open due time, except for a
+    /// new job and for an interval. May return `None` if it lies in the future.
+    fn start_of_grace(&self) -> Option<StoreTime> {
+        if self.expected_by_declaration().is_some() {
+            return Some(self.first_open_due_time());
         }
         if self.records.is_new() {
-            // The first start may come at any time, so its due time says nothing.
+            // The first start may come at any time, so its due time says nothing. An hourly job that is
+            // first started at 01:40 has the due time 01:00, and would be overdue at once.
             return Some(self.since());
         }
 
         let next = self.next_due(self.since());
         if self.calendar.is_none() {
+            // This counts from the end of the last success. With `--every 1h` and a run from 01:00 to
+            // 01:10, the job is due at 02:00, but its grace starts at 02:10.
             return Some(next);
         }
         // Searching a calendar is slow, and this one search rules out most jobs in a long list.
         if self.records.was_ever_settled() && next > self.now {
             return None;
         }
-        Some(self.due_at())
+        Some(self.first_open_due_time())
     }
 
     /// Returns whether a run is in progress that began within half a period after `due`, and has
@@ -61,26 +74,30 @@ impl ScheduledJob {
     }
 
     /// Returns the first due time without a success, which may lie in the future.
-    pub(crate) fn due_at(&self) -> StoreTime {
+    pub(crate) fn first_open_due_time(&self) -> StoreTime {
         match self.records.overdue_edit() {
             Some(edit) => edit.missed.first,
-            None => self.due_at_current_times(),
+            None => self.first_open_in_current_schedule(),
         }
     }
 
-    /// Like [`Self::due_at`], without the due times from before an edit.
-    pub(in crate::schedule) fn due_at_current_times(&self) -> StoreTime {
-        if let Some(first) = self.first_declared() {
+    /// Like [`Self::first_open_due_time`], without the due times from before an edit.
+    ///
+    /// The two differ only if the job was overdue when it got new times. Say an hourly job has missed
+    /// 02:00, and is moved to half past at 02:20. Its first open due time is still 02:00, and this
+    /// returns 02:30.
+    pub(in crate::schedule) fn first_open_in_current_schedule(&self) -> StoreTime {
+        if let Some(first) = self.expected_by_declaration() {
             return first;
         }
         match &self.calendar {
-            Some(calendar) => self.calendar_due_at(calendar),
-            None => self.interval_due_at(),
+            Some(calendar) => self.expected_by_calendar(calendar),
+            None => self.expected_by_interval(),
         }
     }
 
     /// Returns the first due time after the job's declaration, unless the job has succeeded since.
-    fn first_declared(&self) -> Option<StoreTime> {
+    fn expected_by_declaration(&self) -> Option<StoreTime> {
         let declared_at = self.records.declared_since()?;
         let has_succeeded_since = self.records.was_ever_settled() && self.since() >= declared_at;
         if has_succeeded_since {
@@ -89,7 +106,7 @@ impl ScheduledJob {
         Some(self.next_due(declared_at))
     }
 
-    fn interval_due_at(&self) -> StoreTime {
+    fn expected_by_interval(&self) -> StoreTime {
         if self.records.is_new() {
             return self.since();
         }
@@ -102,7 +119,7 @@ impl ScheduledJob {
         self.since() + rest
     }
 
-    fn calendar_due_at(&self, calendar: &Calendar) -> StoreTime {
+    fn expected_by_calendar(&self, calendar: &Calendar) -> StoreTime {
         if !self.records.was_ever_settled() {
             return self.due_time_of_first_start(calendar);
         }
@@ -110,7 +127,8 @@ impl ScheduledJob {
         let first_due = calendar.next(self.since());
         let start = ScheduledStart::starting_at(self.every(), first_due.taken_as_host_time());
 
-        // A host with a fast clock may finish before the job is due by the store's.
+        // A host with a fast clock may finish before the job is due by the store's. If an hourly job's
+        // run for 02:00 ends at 01:56, `first_due` is 02:00, but the job is next due at 03:00.
         let tried = self.records.last_tried_due();
         // Once another run has ended, only the due time of the last success shows such an early finish.
         let successes = self.records.last_successful_dues();
@@ -136,8 +154,8 @@ impl ScheduledJob {
     }
 
     /// Returns the last due time up to `moment`, unless it has had a success.
-    pub(crate) fn open_due_time_before(&self, moment: StoreTime) -> Option<StoreTime> {
-        let first = self.due_at_current_times();
+    pub(crate) fn last_open_due_time(&self, moment: StoreTime) -> Option<StoreTime> {
+        let first = self.first_open_in_current_schedule();
         if first > moment {
             return None;
         }
@@ -154,9 +172,9 @@ impl ScheduledJob {
 
     /// Returns the next due time in the future, whether or not the earlier ones had a success.
     pub(crate) fn coming_due_time(&self) -> StoreTime {
-        match self.open_due_time_before(self.now) {
+        match self.last_open_due_time(self.now) {
             Some(last) => self.next_due(last),
-            None => self.due_at_current_times(),
+            None => self.first_open_in_current_schedule(),
         }
     }
 
@@ -177,6 +195,8 @@ impl ScheduledJob {
 
     /// Returns whether a host should have started the job again since `moment`.
     pub(crate) fn was_due_after(&self, moment: StoreTime) -> bool {
+        // New times count only from the edit. If an hourly job fails at 02:01, and is changed to every
+        // five minutes at 02:42, its next start is expected at 02:45 and not at 02:05.
         let next = match self.records.overdue_edit() {
             Some(edit) if moment < edit.missed.last => edit.missed.last,
             Some(edit) => self.next_due(moment.max(edit.at)),
@@ -201,7 +221,7 @@ impl ScheduledJob {
                 let began = self.now - run.held;
                 recorded.due.taken_as_store_time().min(began)
             }
-            _ => self.due_at(),
+            _ => self.first_open_due_time(),
         };
         due <= self.now + MINUTE && !self.is_past_grace(due, self.now)
     }
@@ -218,7 +238,7 @@ impl ScheduledJob {
     /// Returns whether the job is not overdue yet, and its user expects a later run to make up for
     /// a failure.
     pub(crate) fn may_recover_within_grace(&self) -> bool {
-        self.tolerates_failure(self.due_at()) && !self.is_overdue()
+        self.tolerates_failure(self.first_open_due_time()) && !self.is_overdue()
     }
 
     /// Returns whether `--grace` is at least two periods, so that the next run can make up for a failure.
@@ -251,7 +271,7 @@ mod tests {
     fn a_job_is_overdue_once_the_grace_of_its_next_due_time_has_passed() {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
-        assert_eq!(key.state(135).job.due_at(), at(120));
+        assert_eq!(key.state(135).job.first_open_due_time(), at(120));
         assert_eq!(key.state(135).job.late(), None);
         assert_eq!(key.state(136).job.late(), Some(16 * MINUTE));
     }
@@ -260,7 +280,7 @@ mod tests {
     fn an_interval_is_due_from_the_start_of_a_run_and_late_from_its_end() {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 10), 0, &interval(60), 70);
-        assert_eq!(key.state(145).job.due_at(), at(120));
+        assert_eq!(key.state(145).job.first_open_due_time(), at(120));
         assert_eq!(key.state(145).job.late(), None);
         assert_eq!(key.state(146).job.late(), Some(16 * MINUTE));
     }
@@ -280,7 +300,7 @@ mod tests {
         key.check_out(&lease(1, 1), 0, &hourly(60), 56);
         assert!(!key.state(119).job.is_overdue());
         key.check_out(&lease(2, 1), 3, &hourly(120), 116);
-        assert_eq!(key.state(119).job.due_at(), at(120));
+        assert_eq!(key.state(119).job.first_open_due_time(), at(120));
     }
 
     #[test]

@@ -76,7 +76,7 @@ fn check(mut snapshot: Snapshot) -> bool {
     let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
     let _due = ScheduleState::of(&rows, now).map(|state| {
         (
-            state.job.due_at(),
+            state.job.first_open_due_time(),
             state.job.late(),
             state.advice().mismatch(),
         )

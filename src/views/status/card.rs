@@ -374,13 +374,13 @@ impl Card {
             Some(late) => format!("{every}; overdue for {}", rough(late)),
             None => format!(
                 "{}, {every}",
-                moment_in_zone(schedule.job.due_at(), schedule.job.now)
+                moment_in_zone(schedule.job.first_open_due_time(), schedule.job.now)
             ),
         };
         self.add("due", &due);
 
         let coming = schedule.job.coming_due_time();
-        if coming != schedule.job.due_at() || schedule.job.is_overdue() {
+        if coming != schedule.job.first_open_due_time() || schedule.job.is_overdue() {
             self.add("next due", &moment_in_zone(coming, schedule.job.now));
         }
 

@@ -80,7 +80,7 @@ impl<'a> ScheduleJson<'a> {
             every_ms: to_millis(schedule.job.interval()),
             last_success_at: success.and_then(|(_, at)| rfc3339(by_own_clock(at))),
             cron: schedule.job.calendar.as_ref().map(ToString::to_string),
-            due_at: rfc3339(schedule.job.due_at()),
+            due_at: rfc3339(schedule.job.first_open_due_time()),
             missed: schedule.missed().map_or(0, |missed| missed.total),
             last_missed_at: schedule.missed().and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",
