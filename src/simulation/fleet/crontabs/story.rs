@@ -175,8 +175,9 @@ impl Story {
             || self.style.by_host != ByHost::Nothing
     }
 
-    /// Not in the manual of 0.2.3: a host whose clock is ahead asks for the due time before, so its new command
-    /// meets the old one at two due times.
+    /// dblock-run(1): "If the clock of a host is far ahead, a deployment that reaches it first can also be
+    /// suspected." That host asks for the due time before, so its new command meets the old one at two due
+    /// times.
     fn is_deployed_first_on_fast_clock(&self) -> bool {
         let has_new_command = |start: &Start| start.at > start.line.deployed;
         let is_first = |start: &Start| has_new_command(start) && start.line.clock > MINUTE;
@@ -268,8 +269,8 @@ impl Story {
         let (_, due) = self.intended[self.random.usize(..self.intended.len())];
         self.store_away = due - SECOND..due + 2 * MINUTE;
         let (random, quirk) = (&mut self.random, self.quirk);
-        // Not in the manual of 0.2.3: two lines are a MISMATCH if, on two of three nights, the host that has run
-        // the first is off for the second. Older hosts say so too, and a new one must not contradict them.
+        // Not in the manual: two lines are a MISMATCH if, on two of three nights, the host that has run the
+        // first is off for the second. Older hosts say so too, and a new one must not contradict them.
         let is_needed = |start: &Start| {
             quirk == Quirk::SecondLineAtNight && start.line.job == 1 && start.intent.1 / DAY % 3 > 0
         };

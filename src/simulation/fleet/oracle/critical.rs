@@ -86,14 +86,14 @@ fn need_for_a_person(truth: &Truth<'_>, now: i64) -> Option<&'static str> {
             // dblock-alert(1): after an outage, a job "gets time to recover: until its next due time and
             // grace, if that is within an hour, or else an hour if its hosts may still be waiting".
             || truth.has_outage_in(now - HOUR - due.grace.min(HOUR) - 10 * MINUTE..now)
-            // Not in the manual of 0.2.3: a host that was off cannot know when the outage ended, so that time
-            // counts from its own `store-up`.
+            // dblock-alert(1): "A host that was off at the end of an outage cannot know when the store came
+            // back. It counts a job's time to recover from its own store-up."
             || have_all_sent_store_up_in(truth, now - HOUR - due.grace.min(HOUR)..now)
             // dblock-alert(1): after a restore, it "becomes critical if the job then fails, or misses its
             // next due time".
             || truth.has_restore_in(due.at - MINUTE..now)
-            // Not in the manual of 0.2.3: a restored store does not show when it was restored, nor what ran
-            // before that. So "then" counts from a host's first look at it.
+            // dblock-alert(1): "A store does not show when it was restored. So the next due time after a
+            // restore counts from the first dblock alert that finds the success lost."
             || (truth.notices_restore_in(since(due) - MINUTE..now) && truth.open_incident(now) == Some(Severity::Warning))
             // alerts.md: a MISMATCH is a warning until the job "has missed two due times in a row".
             || (has_mismatch(truth, now) && (now <= due.next + due.grace + MINUTE || truth.run_at(now).is_some()))

@@ -96,8 +96,9 @@ fn check_one_job_is_not_called_two(story: &Story, record: &Record) -> Result<(),
         return Ok(());
     }
     let mut notices = mail(record).chain(diagnoses(record));
-    // Not in the manual of 0.2.3: a host whose command changes between two starts for one due time has started two
-    // commands. The store does not record whether it was the same host the next time.
+    // dblock-run(1): "If cron starts a job several times for each due time, a command that changes between them
+    // can look like two jobs for a few due times." The store does not record whether it was the same host the
+    // next time.
     let follows_change = |at: i64| {
         story.mistake == Some(Mistake::FieldsMoreOften)
             && story.may_change_command_in(at - 4 * story.period..at)
@@ -177,8 +178,9 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
             is_named_in_time()
                 || (explanations.iter().any(|notice| notice.at < due) && was_overdue())
         }
-        // Not in the manual of 0.2.3: the same two commands have to come at two due times in a row, and a host's
-        // own name makes its command another one.
+        // dblock-run(1): it may take "some days longer to notice two jobs under one key" if "the name of one of
+        // the hosts is a word of the command". The same two commands have to come at two due times in a row,
+        // and a host's own name makes its command another one.
         Some(Mistake::OtherProgramSharesTheKey) if story.has_host_name_in_commands() => {
             explanations
                 .iter()
@@ -190,8 +192,9 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
 
 /// Returns when two jobs have to be suspected at the latest.
 ///
-/// Not in the manual of 0.2.3: a host's own name in the commands delays that, and the time to notice
-/// begins anew when the commands change.
+/// dblock-run(1): "If the name of one of the hosts is a word of the command, or a deployment changes the
+/// command, it may take dblock some days longer to notice two jobs under one key." The time to notice begins
+/// anew when the commands change.
 fn latest_suspicion(story: &Story) -> i64 {
     if story.has_host_name_in_commands() {
         return story.trouble.end;

@@ -1,7 +1,7 @@
 //! Judges a log by the six rules of docs/development/testing.md. It uses nothing of dblock's own code.
 //!
-//! Each exception quotes the sentence of the manual that states the limit. One that has no such
-//! sentence begins with "Not in the manual of 0.2.3", and today's manual has to state it.
+//! Each exception names the page of the manual that states the limit, and quotes it. If the manual has
+//! no such sentence, the comment begins with "Not in the manual:".
 //!
 //! | file | rule |
 //! |---|---|

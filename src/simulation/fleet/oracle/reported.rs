@@ -43,7 +43,8 @@ pub(super) fn check(truth: &Truth<'_>, violations: &mut Violations) {
 fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violations) {
     // dblock-alert(1): "If a job's --grace is at least twice the time between its runs, dblock reports a
     // failure only if no run succeeds within that grace."
-    // Not in the manual of 0.2.3: the store keeps no beginnings of earlier runs, so a late run counts from its due time.
+    // dblock-alert(1): "A run that was due within the grace counts even if it succeeds later". The store keeps
+    // no beginnings of earlier runs.
     let end_of_grace = due.at + due.grace + MINUTE;
     // jobs.md: after a declaration, "the job does not become overdue at its old time". The grace of a failed
     // run then counts from the nearest new time.
@@ -205,7 +206,8 @@ fn check_restarts(truth: &Truth<'_>, violations: &mut Violations) {
             .iter()
             .filter(|it| it.at > second.life.start);
         let has_been_looked_at = later_rounds.any(|round| !truth.is_oldest_version(round.host));
-        // Not in the manual of 0.2.3: nor is there a further warning for the same due time.
+        // upgrading-older.md: if a host of 0.2.2 runs the job again, there is "no second warning for one due
+        // time".
         let since = if truth.is_oldest_version(second.host) {
             second.due
         } else {

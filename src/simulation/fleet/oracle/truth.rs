@@ -242,7 +242,8 @@ impl<'a> Truth<'a> {
 
     /// Returns whether a due time and its grace have passed.
     pub(super) fn is_past_grace(&self, due: &DueTime, now: i64) -> bool {
-        // Not in the manual of 0.2.3: a new zone also moves the due time that has had no success yet.
+        // dblock-crontab(1): "If you declare a job in a new time zone, that also moves a due time that has
+        // come, but has had no success yet."
         let is_moved = self.has_edit_in(due.at..now);
         due.at + due.grace - if is_moved { self.job.period / 2 } else { 0 } < now
     }
@@ -337,8 +338,9 @@ impl<'a> Truth<'a> {
             || self.starts.iter().filter(is_late).count() > 1
     }
 
-    /// Not in the manual of 0.2.3: two due times whose starts the store lacks, with one between, cannot be told
-    /// from a scheduler that starts the job too rarely.
+    /// troubleshooting.md, among the causes of a MISMATCH: "Twice in a row, a due time was left out because all
+    /// hosts were off. Outages of the store can look the same." Two such due times, with one between, cannot be
+    /// told from a scheduler that starts the job too rarely.
     fn has_two_gaps(&self, now: i64, is_recorded: impl Fn(&DueTime) -> bool) -> bool {
         let past = self.dues.iter().filter(|due| due.at < now);
         let past = Vec::from_iter(past.map(|due| is_recorded(due)));
@@ -379,8 +381,9 @@ impl<'a> Truth<'a> {
         let Some(restore) = restores.find(|it| (it.start..=it.end).contains(&run.life.end)) else {
             return false;
         };
-        // Not in the manual of 0.2.3: under a new URL, only the last success in the backup shows that the
-        // store is the same, so the host has to have seen that one too, and to look before `resolve` replaces it.
+        // dblock-alert(1): under a new URL, dblock recognises the store "by a success that this host has seen
+        // at the old one", and "dblock alert has to run before you resolve the jobs". Only the last success in
+        // the backup shows that the store is the same, so the host has to have seen that one too.
         let has_new_url = self.scenario.gets_new_url_in(restore.end..restore.end + 1);
         // For the same reason, what it has seen under one URL need not be linked with a backup from another.
         if has_new_url && self.scenario.gets_new_url_in(restore.start..restore.end) {
@@ -392,8 +395,9 @@ impl<'a> Truth<'a> {
         let first_look = self.first_look(host, restore.end);
         let mut resolutions = self.commands("resolve");
         let is_replaced = resolutions.any(|it| (restore.end..first_look).contains(&it.at));
-        // Not in the manual of 0.2.3: a host remembers one success of each job. After an earlier restore, it
-        // keeps the lost one until the round after that which has reported the gap.
+        // dblock-alert(1): "A host remembers only one success of each job, so it may overlook a second restore
+        // within minutes of its message about the first." It keeps the lost success until the round after that
+        // which has reported the gap.
         let could_note_from = if self.log.restores.iter().any(|it| it.end < run.life.end) {
             self.first_look(host, run.life.end) + 1
         } else {
