@@ -163,6 +163,11 @@ fn with_examples(command: Command, page: &str) -> Command {
 /// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on. The
 /// lists are laid out here, because clap's long form takes four lines or more for each option.
 fn in_two_layers(run: Command) -> Command {
+    // clap's own text refers to `--help`, which is the only place that lists this option.
+    let run = run.mut_args(|option| match option.get_long() {
+        Some("help") => option.help("Print this help; -h prints a summary"),
+        _ => option,
+    });
     let examples = examples(RUN_PAGE);
     let short_help = format!(
         "{}{CONNECTION}\n\
@@ -395,6 +400,7 @@ mod tests {
             assert!(long.contains(&format!("\n  {term} ")), "{term}: {long}");
         }
         assert!(!long.contains("status --check"), "{long}");
+        assert!(!long.contains("see more with"), "{long}");
     }
 
     #[test]

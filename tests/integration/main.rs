@@ -57,7 +57,7 @@ mod lock {
     mod rules;
 }
 mod store {
-    mod clusters;
+    pub(crate) mod clusters;
     mod connections;
     mod contract;
     mod cost;

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::{Host, cron_command, recipe_in};
+use super::{Host, cron_command, inline_code, recipe_in};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::further_stores::assert_test_names;
 use crate::support::ports::free_port;
@@ -78,7 +78,11 @@ impl Host {
         };
         let line = cron_command(line).replace("/usr/local/bin/", "");
         let name = line.rsplit(' ').next().expect("a script");
-        self.program(name, &service.instead_of(host, script));
+        let script = service.instead_of(host, script);
+        fs::write(self.programs.join(name), script).expect("a file");
+        let chmod = inline_code(PAGE, &format!("sudo chmod 755 /usr/local/bin/{name}"));
+        let chmod = chmod.replace("sudo ", "").replace("/usr/local/bin/", "");
+        self.call(&chmod).run().code(0);
         line
     }
 }

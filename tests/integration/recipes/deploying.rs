@@ -5,7 +5,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use super::recipe_in;
+use super::{cron_command, inline_code, recipe_in};
 use crate::support::cron_host::CronHost;
 use crate::support::skip::skipped;
 use crate::support::store::TestStore;
@@ -26,7 +26,7 @@ exit 3
 /// What supercronic does with a crontab whose entries are all due each minute.
 const SUPERCRONIC: &str = "#!/bin/sh
 while sleep $((60 - $(date +%s) % 60)); do
-    sed 's/^[* ]*//' \"$1\" | while read -r command; do sh -c \"$command\" & done
+    sed -n 's/^[*][* ]*//p' \"$1\" | while read -r command; do sh -c \"$command\" & done
 done
 ";
 
@@ -39,6 +39,10 @@ struct Site {
 impl Site {
     /// Returns `None`, and reports a skip, if this machine cannot make the hosts.
     fn new() -> Option<Self> {
+        Self::with_hosts(&["web-1", "web-2"])
+    }
+
+    fn with_hosts(names: &[&str]) -> Option<Self> {
         let store = TestStore::on_one_server();
         let shared = store.file("shared");
         fs::create_dir(&shared).expect("a folder");
@@ -49,7 +53,7 @@ impl Site {
         }
 
         let mut hosts = Vec::new();
-        for name in ["web-1", "web-2"] {
+        for name in names {
             let host = CronHost::boot(name, &shared).map_err(skipped).ok()?;
             host.write("/opt/report.sh", FAILING_JOB);
             host.write(
@@ -75,6 +79,12 @@ impl Site {
                 + "\n"
         };
         recipe_in(PAGE, title).into_iter().map(adapt).collect()
+    }
+
+    /// Returns the variables of this environment, for Ansible and for Hiera.
+    fn variables(&self) -> String {
+        let url = self.store.url();
+        format!("dblock_url: '{url}'\ndblock_password: '{PASSWORD}'\n")
     }
 
     fn write(&self, path: &str, text: &str) {
@@ -115,7 +125,8 @@ impl Site {
         for line in dockerfile.lines() {
             script += &match line.split_once(' ').expect("an instruction") {
                 ("ENV", variables) => format!("export '{}'\n", variables.replace(' ', "' '")),
-                ("COPY", files) => format!("install -m 644 {files}\n"),
+                ("COPY", files) => format!("cp -p {files}\n"),
+                ("RUN", command) => format!("{command}\n"),
                 ("CMD", command) => format!("({command}) >/dev/null 2>&1 &\n"),
                 _ => panic!("unknown instruction: {line}"),
             };
@@ -165,31 +176,47 @@ impl Site {
 #[test]
 fn slow_ansible() {
     let Some(site) = Site::new() else { return };
+    let staging = Site::with_hosts(&["staging-1"]).expect("another host");
     let deploy = |playbook: &str| {
-        site.write("/srv/site.yml", playbook);
-        // Each host is its own control node, so that the test needs no SSH.
-        site.run("root", "cd /srv && ansible-playbook -i hosts site.yml >&2");
+        for site in [&site, &staging] {
+            site.write("/srv/site.yml", playbook);
+            // Each host is its own control node, so that the test needs no SSH.
+            site.run("root", "cd /srv && ansible-playbook -i hosts site.yml >&2");
+        }
     };
-    let inventory =
-        format!("[web]\nlocalhost ansible_connection=local dblock_password='{PASSWORD}'\n");
-    site.write("/srv/hosts", &inventory);
-    site.run("root", "chmod 600 /srv/hosts");
-    site.write("/opt/export.sh", "#!/bin/sh\n");
+    for site in [&site, &staging] {
+        site.write("/srv/hosts", "[web]\nlocalhost ansible_connection=local\n");
+        site.run("root", "chmod 600 /srv/hosts");
+        site.write("/srv/group_vars/web.yml", &site.variables());
+        site.write("/opt/export.sh", "#!/bin/sh\n");
+    }
     let playbook = site.recipe("Ansible").remove(0);
 
     deploy(&playbook);
-    assert_eq!(site.expected_keys(), ["export", "report"]);
+    for site in [&site, &staging] {
+        assert_eq!(site.expected_keys(), ["export", "report"]);
+        site.run(
+            "root",
+            "grep 'key export .* --ttl 30s ' /etc/cron.d/app && cron",
+        );
+    }
 
-    site.run("root", "cron");
     site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+    staging.assert_runs_once_and_reports("report.sh", "report: FAILING");
     site.assert_both_crons_ran();
 
     let without_export = playbook
         .replace("- {key: export", "# {key: export")
         .replace("removed_jobs: []", "removed_jobs: [export]");
     deploy(&without_export);
-    assert_eq!(site.expected_keys(), ["report"]);
-    site.run("root", "! grep export /etc/cron.d/app");
+    for site in [&site, &staging] {
+        site.run("root", "! grep export /etc/cron.d/app");
+        // A job that has just run is listed until its next due time.
+        wait::within(LIMIT, "the retired job to go", || {
+            let keys = site.expected_keys();
+            wait::check(keys == ["report"], format!("{keys:?}"))
+        });
+    }
 }
 
 #[test]
@@ -203,13 +230,11 @@ fn slow_puppet() {
     };
     let hierarchy = "version: 5\nhierarchy: [{name: common, path: common.yaml}]\n";
     site.write("/srv/hiera.yaml", hierarchy);
-    site.write(
-        "/srv/data/common.yaml",
-        &format!("dblock_password: '{PASSWORD}'\n"),
-    );
+    site.write("/srv/data/common.yaml", &site.variables());
     let manifest = site.recipe("Puppet").remove(0);
 
-    deploy(&manifest);
+    deploy(&manifest.replace("'5m'", "'20s'"));
+    site.run("root", "grep -e '--ttl 20s ' /etc/cron.d/dblock-report");
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");
@@ -248,7 +273,11 @@ fn slow_laravel_and_magento() {
     let Some(site) = Site::new() else { return };
     site.configure();
     // Each start leaves a task behind that outlasts the minute, and must not keep the key.
-    let scheduler = FAILING_JOB.replace("exit 3", "sleep 100 2>/dev/null &");
+    // Both frameworks print their errors on standard output, and without --quiet a line each minute.
+    let scheduler = FAILING_JOB.replace(" >&2", "").replace(
+        "exit 3",
+        "[ \"$2\" = --quiet ] || echo 'nothing is due'; sleep 100 >/dev/null 2>&1 &",
+    );
     site.write("/usr/bin/php", "#!/bin/sh\nexec \"$@\"\n");
     site.write("/srv/app/artisan", &scheduler);
     site.write("/srv/shop/bin/magento", &scheduler);
@@ -263,6 +292,7 @@ fn slow_laravel_and_magento() {
     for scheduler in ["artisan", "magento"] {
         site.assert_runs_once_and_reports(scheduler, "no warehouse");
     }
+    assert!(!site.read("mail").contains("nothing is due"));
     site.assert_both_crons_ran();
 }
 
@@ -275,6 +305,11 @@ fn slow_image_with_cron() {
     site.write("/srv/config.toml", settings);
     site.write("/srv/crontab", crontab);
     site.run("root", "rm /usr/sbin/sendmail");
+    // As in checkouts with the umasks 002 and 077.
+    site.run(
+        "root",
+        "chmod 664 /srv/crontab && chmod 600 /srv/config.toml",
+    );
 
     site.start_containers(dockerfile);
 
@@ -289,7 +324,11 @@ fn slow_image_with_supercronic() {
         panic!("two files are expected");
     };
     site.write("/usr/local/bin/supercronic", SUPERCRONIC);
-    site.write("/srv/crontab", crontab);
+    // As on Alpine. BusyBox would count these days from 0, and the check would refuse the entry.
+    site.write("/usr/bin/busybox", "");
+    site.run("root", "ln -sf /usr/bin/busybox /usr/sbin/crond");
+    let every_other_day = "0 2 */2 * * dblock run --every '0 2 */2 * *' --key export -- true\n";
+    site.write("/srv/crontab", &format!("{crontab}{every_other_day}"));
 
     site.start_containers(dockerfile);
 
@@ -323,4 +362,56 @@ fn slow_account_without_root() {
     site.run("root", "cron");
     site.assert_runs_once_and_reports("report.sh", "report: FAILING");
     site.assert_both_crons_ran();
+}
+
+/// Returns a command of the manual for a host on which the test plays sudo(8) by logging in as root.
+fn without_sudo(command: &str) -> &str {
+    command.strip_prefix("sudo ").expect("a command for root")
+}
+
+#[test]
+fn slow_metrics_for_a_folder_that_belongs_to_root() {
+    const ALERTS: &str = include_str!("../../../docs/alerts.md");
+    let Some(site) = Site::with_hosts(&["web-1"]) else {
+        return;
+    };
+    site.configure();
+    site.run("root", "install -d /var/lib/prometheus/node-exporter");
+    let entry = cron_command(recipe_in(ALERTS, "Prometheus")[0]);
+    site.run("deploy", &format!("! {entry}"));
+
+    site.run("root", without_sudo(inline_code(ALERTS, "sudo chown ")));
+    site.run("deploy", &entry);
+    site.run(
+        "root",
+        "grep -x 'dblock_up 1' /var/lib/prometheus/node-exporter/dblock.prom",
+    );
+}
+
+#[test]
+fn slow_stop_using_dblock() {
+    const TASKS: &str = include_str!("../../../docs/tasks.md");
+    let Some(site) = Site::with_hosts(&["web-1"]) else {
+        return;
+    };
+    // A mount point cannot be removed. What it covers is the host's private copy.
+    site.run("root", "umount /etc/dblock");
+    site.configure();
+    site.write("/srv/crontab", "0 2 * * * /opt/report.sh\n");
+    site.run(
+        "deploy",
+        "crontab /srv/crontab && dblock crontab --install --yes && dblock alert",
+    );
+    site.run("deploy", "crontab -l | grep 'dblock run'");
+
+    let undo = inline_code(TASKS, "dblock crontab --install --undo");
+    site.run("deploy", &format!("{undo} --yes"));
+    let files = recipe_in(TASKS, "Stop using dblock")[0];
+    let (as_root, as_user) = files.split_once('\n').expect("two commands");
+    site.run("root", without_sudo(as_root));
+    site.run("deploy", as_user);
+
+    site.run("deploy", "crontab -l | diff /srv/crontab -");
+    let search = "find /etc /home /tmp /usr/bin /var/lib -name '*dblock*' >&2";
+    assert_eq!(site.run("root", search), "");
 }

@@ -5,6 +5,7 @@ mod alerts;
 mod ci;
 mod deploying;
 mod morning;
+mod moving;
 mod pipelines;
 mod prometheus_rules;
 mod readme;
@@ -52,6 +53,13 @@ fn recipe_in(page: &'static str, title: &str) -> Vec<&'static str> {
     let blocks: Vec<_> = blocks(chapter).into_iter().map(|(_, code)| code).collect();
     assert!(!blocks.is_empty(), "{title} has no code");
     blocks
+}
+
+/// Returns the code between backticks in a page's prose that begins with these words.
+#[track_caller]
+fn inline_code(page: &'static str, beginning: &str) -> &'static str {
+    let found = page.split('`').find(|code| code.starts_with(beginning));
+    found.unwrap_or_else(|| panic!("the page has no `{beginning}…`"))
 }
 
 /// Returns the command in the last line of a crontab.
@@ -195,6 +203,40 @@ fn setup_commands_work_as_written() {
 }
 
 #[test]
+fn the_set_up_of_staging_does_not_lock_production_out() {
+    let (server, home) = (Server::start(), cleanup::directory());
+    let commands = recipe_in(SETUP, "Create the tables")[0]
+        .replace("$ ", "")
+        .replace(
+            "--host db1 --user root -p",
+            &format!("-u root -S {}", server.socket().display()),
+        );
+    let environments = [
+        ("jobs@db1/ops", "first"),
+        (inline_code(SETUP, "jobs_staging@"), "second"),
+    ];
+
+    for (place, password) in environments {
+        let (user, _) = place.split_once('@').expect("an account");
+        let script = commands
+            .replace("jobs@db1/ops", place)
+            .replace("USER jobs", &format!("USER {user}"))
+            .replace("PASSWORD", password);
+        Dblock::shell(&format!("set -e\n{script}"))
+            .cwd(home.path())
+            .run()
+            .code(0);
+    }
+
+    for (place, password) in environments {
+        let url = format!("mysql://{}", place.replace("db1", &server.host()));
+        let run = Dblock::shell("dblock run --key report --every 1d -- echo ran");
+        let run = run.env("DBLOCK_URL", url).env("DBLOCK_PASSWORD", password);
+        run.run().code(0).stdout("ran\n");
+    }
+}
+
+#[test]
 fn the_dialogue_asks_what_the_setup_page_shows_and_writes_the_standard_entry() {
     let host = Host::with_crontab_and(TestStore::on_one_server(), "0 2 * * * /opt/report.sh\n");
     let (home, password) = (host.store.file(""), host.store.file("password"));
@@ -225,9 +267,17 @@ fn the_dialogue_asks_what_the_setup_page_shows_and_writes_the_standard_entry() {
     assert_eq!(entry.lines().next(), Some(&*standard_entry()));
 }
 
+/// The manuals up to version 0.2.6 have this recipe.
 #[test]
 fn a_line_by_ansible() {
-    let tasks = recipe("The same entry by Ansible")[0];
+    let tasks = r#"
+- ansible.builtin.cron:
+    name: report
+    minute: "0"
+    hour: "2"
+    job: dblock run --every '0 2 * * *' --key report --tries 1 --ttl 5m --keep-output -- bash -o pipefail -c '/opt/report.sh | gzip >report.gz'
+- ansible.builtin.shell: crontab -l | dblock crontab --check
+  changed_when: false"#;
     let value = |name: &str| {
         let value = tasks
             .lines()

@@ -1,21 +1,12 @@
 //! The commands and the runbooks of docs/tasks.md.
 
-use nix::sys::signal::Signal;
-
 use super::morning::Morning;
 use super::screen::{is_like, session};
-use super::{Host, administrator, recipe_in};
+use super::{Host, recipe_in};
 use crate::support::host_names::may_name_hosts;
-use crate::support::postgres::{Postgres, SUPERUSER};
-use crate::support::server::Server;
-use crate::support::store::TestStore;
-use crate::support::{PASSWORD, wait};
+use crate::support::wait;
 
 const PAGE: &str = include_str!("../../../docs/tasks.md");
-
-/// It is about noon on a [`Host`], so this is one hour late.
-const INVOICES: &str =
-    "exec dblock run --every '0 11 * * *' --grace 3h --key invoices --at-most-once -- invoices.sh";
 
 /// Types the commands of a task's first example, and compares their output.
 fn assert_shown_as_written(morning: &Morning, task: &str) {
@@ -188,85 +179,4 @@ fn a_job_that_is_stopped_until_its_next_due_time_does_not_start_again() {
     host.call("dblock block report --for 1s").run().code(0);
     second.wait().code(0);
     assert_eq!(host.calls(), "report.sh \n");
-}
-
-#[test]
-fn no_job_runs_twice_in_a_move_to_another_mariadb() {
-    let [old, new] = [(); 2].map(|()| TestStore::on(Server::alone()));
-    let [from, to] = [&old, &new].map(|store| store.database().name().to_owned());
-    let copy = recipe_in(PAGE, "Move to another database")[1]
-        .replace("--host db1 --user root -p", "")
-        .replace("--host db2 --user root -p", "")
-        .replace(" ops >", &format!(" {from} >"))
-        .replace(" ops <", &format!(" {to} <"))
-        .replace("USER jobs", &format!("USER {}", old.database().user()));
-    move_store(old, &new.url(), &copy);
-}
-
-#[test]
-fn no_job_runs_twice_in_a_move_to_another_postgres() {
-    let [old, new] = [(); 2].map(|()| TestStore::postgres());
-    let [from, to] = [&old, &new].map(|store| store.pg().name().to_owned());
-    let server = old.pg().server();
-    let login = format!(
-        "--host {} --port {} --username {SUPERUSER}",
-        server.place().display(),
-        server.port()
-    );
-    let copy = recipe_in(PAGE, "Move to another database")[2]
-        .replace("--host db1 --username postgres", &login)
-        .replace("--host db2 --username postgres", &login)
-        .replace(
-            "pg_dump",
-            &Postgres::program("pg_dump").display().to_string(),
-        )
-        .replace("psql", &Postgres::program("psql").display().to_string())
-        .replace(" ops >", &format!(" {from} >"))
-        .replace("ops.sql ops", &format!("ops.sql {to}"))
-        .replace("ROLE jobs", &format!("ROLE {}", old.pg().user()));
-    // The dump has the rights of the old account, whose name the new one has in the runbook.
-    server.query(&format!("GRANT {} TO {}", old.pg().user(), new.pg().user()));
-    move_store(old, &new.url(), &copy);
-}
-
-/// Follows the runbook while a job becomes due, and its host waits with the old URL.
-fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
-    let [block, _, _, unblock] = recipe_in(PAGE, "Move to another database")[..] else {
-        panic!("the runbook has other steps than this test knows");
-    };
-    let host = Host::with(old, &["invoices.sh", "report.sh"]);
-    let report = INVOICES.replace("invoices", "report");
-    let on_new = |script: &str| host.call(script).env("DBLOCK_URL", new_url);
-    host.call(&report).run().code(0);
-    let declare = format!(
-        "echo \"0 11 * * * {}\" | dblock crontab --declare",
-        &INVOICES[5..]
-    );
-    host.call(&declare).run().code(0);
-
-    host.call(block).run().code(0);
-    let waiter = host.call(INVOICES).start();
-    wait::until("the host to wait", || {
-        let status = host.call("dblock status invoices").run();
-        let has_waiter = status.text().contains("\n  waiting ");
-        wait::check(has_waiter, status.text().to_owned())
-    });
-    let home = administrator();
-    let copy = host
-        .call(&format!("set -e\n{copy}"))
-        .env("HOME", home.path());
-    copy.env("PGPASSWORD", PASSWORD).run().code(0);
-    on_new(unblock).run().code(0);
-    for entry in [INVOICES, INVOICES, &report] {
-        on_new(entry).run().code(0);
-    }
-
-    // A host that has kept the old URL.
-    for command in [unblock, INVOICES, "dblock doctor"] {
-        host.call(command).run().code(78);
-    }
-    // It may have given up by now. Until it is reaped, its pid stays its own.
-    waiter.signal(Signal::SIGTERM);
-    waiter.wait();
-    assert_eq!(host.calls(), "report.sh \ninvoices.sh \n");
 }

@@ -6,7 +6,7 @@ mod asynchronous;
 mod galera;
 mod group;
 mod nodes;
-mod pair;
+pub(crate) mod pair;
 mod pairs_of_users;
 mod percona;
 mod router;

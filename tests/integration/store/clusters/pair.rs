@@ -25,7 +25,7 @@ impl Account {
     }
 }
 
-pub(super) struct Pair {
+pub(crate) struct Pair {
     make: Make,
     servers: [Server; 2],
     /// The index of the primary.
@@ -34,7 +34,7 @@ pub(super) struct Pair {
 
 impl Pair {
     #[track_caller]
-    pub(super) fn start(make: Make) -> Self {
+    pub(crate) fn start(make: Make) -> Self {
         let of_make: &[&str] = match make {
             Make::Mariadb => &["--log-slave-updates"],
             Make::Mysql => &[
@@ -61,11 +61,11 @@ impl Pair {
         pair
     }
 
-    pub(super) fn primary(&self) -> &Server {
+    pub(crate) fn primary(&self) -> &Server {
         &self.servers[self.primary.load(SeqCst)]
     }
 
-    pub(super) fn replica(&self) -> &Server {
+    pub(crate) fn replica(&self) -> &Server {
         &self.servers[1 - self.primary.load(SeqCst)]
     }
 
@@ -106,7 +106,7 @@ impl Pair {
 
     /// Waits until the replica has all that the primary has committed.
     #[track_caller]
-    pub(super) fn wait_until_level(&self) {
+    pub(crate) fn wait_until_level(&self) {
         wait::until("the replica to have it all", || {
             let written = self.position(self.primary());
             let is_level = match self.make {
