@@ -2,6 +2,7 @@
 
 use anyhow::Error;
 
+use super::host::UnfitHost;
 use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
 use crate::health::Level;
@@ -47,6 +48,9 @@ impl Exit {
     pub fn of(error: &Error) -> Self {
         if let Some(error) = error.downcast_ref::<StoreError>() {
             return Self::of_store(error);
+        }
+        if error.is::<UnfitHost>() {
+            return Status::Config.into();
         }
         match error.downcast_ref::<ConfigError>() {
             Some(ConfigError::Usage(_)) => Status::Usage.into(),

@@ -6,33 +6,52 @@ use anyhow::Error;
 
 use crate::config::ConfigError;
 use crate::job::lease_file::LeaseFile;
-use crate::system::{kernel, processes};
+use crate::system::kernel;
+use crate::system::processes::{self, ViewFault};
 
-pub(super) fn check_for_a_lease() -> Result<(), ConfigError> {
+/// Why no job can run on this host. `dblock doctor` shows the two parts separately.
+#[derive(Debug, thiserror::Error)]
+#[error("{problem}; {remedy}")]
+pub(super) struct UnfitHost {
+    pub problem: String,
+    pub remedy: &'static str,
+}
+
+pub(super) fn check_for_a_lease() -> Result<(), UnfitHost> {
     kernel::check_for_a_lease().map_err(unfit_kernel)
 }
 
-pub(super) fn check_for_a_job() -> Result<(), ConfigError> {
+pub(super) fn check_for_a_job() -> Result<(), Error> {
     kernel::check_for_a_job().map_err(unfit_kernel)?;
-    processes::check_view().map_err(|why| {
-        ConfigError::Config(format!(
-            "cannot see the processes of a job, so it could outlive its lock: {why}"
-        ))
-    })
+    processes::check_proc().map_err(unfit_proc)
 }
 
-fn unfit_kernel(refused: kernel::RefusedCall) -> ConfigError {
-    let remedy = "use Linux 3.17 or newer, and allow the call if a sandbox filters it";
-    ConfigError::Config(format!("{refused}; {remedy}"))
+fn unfit_kernel(refused: kernel::RefusedCall) -> UnfitHost {
+    UnfitHost {
+        problem: refused.to_string(),
+        remedy: "use Linux 3.17 or newer, and allow the call if a sandbox filters it",
+    }
+}
+
+fn unfit_proc(fault: ViewFault) -> Error {
+    let danger = "cannot see the processes of a job, so it could outlive its lock";
+    match fault {
+        ViewFault::OtherNamespace => Error::new(UnfitHost {
+            problem: format!("{danger}: /proc belongs to another pid namespace"),
+            remedy: "mount it for this one (mount -t proc proc /proc)",
+        }),
+        ViewFault::NotMounted => Error::new(ConfigError::Config(format!(
+            "{danger}: /proc is not mounted (mount -t proc proc /proc)"
+        ))),
+    }
 }
 
 pub(super) fn lease_file() -> Result<LeaseFile, Error> {
     LeaseFile::new().map_err(|error| match error.kind() {
-        ErrorKind::FileTooLarge => {
-            let text = "the file size limit is too small for the lease file; raise it to at least \
-                        8 KiB (ulimit -f, LimitFSIZE=)";
-            ConfigError::Config(text.to_owned()).into()
-        }
+        ErrorKind::FileTooLarge => Error::new(UnfitHost {
+            problem: "the file size limit is too small for the lease file".to_owned(),
+            remedy: "raise it to at least 8 KiB (ulimit -f, LimitFSIZE=)",
+        }),
         _ => Error::new(error).context("cannot create the lease file in memory"),
     })
 }

@@ -32,12 +32,16 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
         pass_through(args);
     }
 
-    let line = in_one_line(&error, args, command);
+    let advice = pointer_to_help(command);
+    let line = mistake_with_tip(&error, args, command) + &advice;
     let line = redacted(&masking::without_passwords(&line));
 
-    // The mistake and the tip may have semicolons of their own.
-    let (problem, advice) = line.split_at(line.rfind("; see '").unwrap_or(line.len()));
-    Console::default().error(&ErrorMessage::new(problem, advice));
+    // A password without its closing quote is masked up to the end of the line.
+    let message = match line.strip_suffix(&advice) {
+        Some(problem) => ErrorMessage::new(problem, &advice),
+        None => ErrorMessage::new(&line, ""),
+    };
+    Console::default().error(&message);
     Status::Usage.into()
 }
 
@@ -57,8 +61,8 @@ fn subcommand(args: &[OsString]) -> Option<&str> {
         .filter(|name| cli::command().find_subcommand(name).is_some())
 }
 
-/// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
-fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
+/// Returns the first paragraph of clap's message, in one line and with a tip.
+fn mistake_with_tip(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
     let message = masked_message(error, args);
     let paragraph = message.split("\n\n").next().unwrap_or_default();
     let mut line = paragraph
@@ -71,10 +75,13 @@ fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) ->
     if let Some(tip) = tip {
         line += &format!(" ({tip})");
     }
+    line
+}
 
+fn pointer_to_help(command: Option<&str>) -> String {
     match command {
-        Some(command) => format!("{line}; see 'dblock {command} --help'"),
-        None => format!("{line}; see 'dblock --help'"),
+        Some(command) => format!("; see 'dblock {command} --help'"),
+        None => "; see 'dblock --help'".to_owned(),
     }
 }
 

@@ -10,6 +10,21 @@ use crate::records::variants::Suspicion;
 use crate::schedule::{Mismatch, Remarks, ScheduledStart, SkipReason, Warning};
 use crate::system::moment::HostTime;
 
+/// What to do about a mismatch.
+struct Step {
+    text: String,
+    suggests_grace: bool,
+}
+
+impl Step {
+    fn without_grace(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            suggests_grace: false,
+        }
+    }
+}
+
 /// Returns the problem and the next step. `old_host` is a host whose dblock is too old for `--grace`.
 pub(super) fn describe(
     mismatch: &Mismatch,
@@ -17,17 +32,21 @@ pub(super) fn describe(
     now: HostTime,
 ) -> (String, String) {
     let (problem, step) = problem_and_step(mismatch, now);
-    (problem, with_upgrade_note(step, old_host))
+    if step.suggests_grace {
+        (problem, with_upgrade_note(step.text, old_host))
+    } else {
+        (problem, step.text)
+    }
 }
 
-/// Adds "upgrade dblock first" to advice that mentions `--grace`. An old dblock rejects that option,
+/// Adds "upgrade dblock first" to the advice to use `--grace`. An old dblock rejects that option,
 /// so the job would stop running on `old_host`.
 pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> String {
     match old_host {
-        Some(host) if advice.contains("--grace") => {
+        Some(host) => {
             format!("{advice} (upgrade dblock on {host} first: its version refuses --grace)")
         }
-        _ => advice,
+        None => advice,
     }
 }
 
@@ -47,7 +66,7 @@ pub(crate) fn suspicion(suspicion: &Suspicion) -> (String, String) {
     (problem, step.to_owned())
 }
 
-fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
+fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
     match mismatch {
         Mismatch::Starts {
             starts,
@@ -67,7 +86,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             );
             let step = "make --every say what the scheduler does, or have the scheduler start it less often; \
                         an interval skips a start only within its first half";
-            (problem, step.to_owned())
+            (problem, Step::without_grace(step))
         }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
@@ -76,15 +95,15 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
                 step += " or database: a schema in the URL separates no locks";
             }
             let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
-            (problem, step)
+            (problem, Step::without_grace(step))
         }
         Mismatch::Clock { host, skew } => {
             let difference = rough(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
-            (
-                format!("the clock of {host} is {difference} {side} the store's"),
-                format!("synchronize the clock of {host}; 'dblock doctor' there compares the two"),
-            )
+            let problem = format!("the clock of {host} is {difference} {side} the store's");
+            let step =
+                format!("synchronize the clock of {host}; 'dblock doctor' there compares the two");
+            (problem, Step::without_grace(step))
         }
         Mismatch::Hosts {
             runs,
@@ -96,16 +115,20 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
                 .collect::<Vec<_>>()
                 .join(", ");
             let (what, step) = if *have_same_fields {
-                ("zone", "give all hosts, or their crontabs, the same zone")
+                let step = Step::without_grace("give all hosts, or their crontabs, the same zone");
+                ("zone", step)
             } else {
-                (
-                    "time",
-                    "for one run, add --grace 1h; for two, join the lines in --every with ';'",
-                )
+                let step = Step {
+                    text:
+                        "for one run, add --grace 1h; for two, join the lines in --every with ';'"
+                            .to_owned(),
+                    suggests_grace: true,
+                };
+                ("time", step)
             };
             let problem =
                 format!("the hosts disagree about the {what}, and each runs it: {hosts_and_times}");
-            (problem, step.to_owned())
+            (problem, step)
         }
     }
 }
@@ -118,11 +141,12 @@ fn list_times(moments: &[HostTime], now: HostTime) -> String {
         .join(", ")
 }
 
-fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> String {
+fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> Step {
     let Some(delay) = delay else {
-        return "make --every say what the scheduler does; or start the job at the same times on \
-                all hosts, and give --every these as a cron expression"
-            .to_owned();
+        return Step::without_grace(
+            "make --every say what the scheduler does; or start the job at the same times on all \
+             hosts, and give --every these as a cron expression",
+        );
     };
 
     let mut steps = Vec::new();
@@ -142,7 +166,11 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
         let grace = rounded_up(delay);
         steps.push(format!("if starts may be this late, add --grace {grace}"));
     }
-    steps.join("; or ")
+
+    Step {
+        text: steps.join("; or "),
+        suggests_grace: may_be_late,
+    }
 }
 
 /// Returns the message for a start that did not run the job, if `remarks` has a warning.
@@ -212,5 +240,36 @@ fn rounded_up(delay: Duration) -> String {
     match delay.as_secs() * 11 / 10 {
         seconds @ ..3600 => format!("{}m", seconds.div_ceil(60)),
         seconds => format!("{}h", seconds.div_ceil(3600)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_step_with_grace_asks_for_an_upgrade() {
+        let late_by = |seconds: Option<u64>| Mismatch::Starts {
+            starts: Vec::new(),
+            delay: seconds.map(Duration::from_secs),
+            are_late: true,
+            offset: None,
+        };
+        let hosts = |have_same_fields| Mismatch::Hosts {
+            runs: Vec::new(),
+            have_same_fields,
+        };
+
+        for (mismatch, suggests_grace) in [
+            (late_by(None), false),
+            (late_by(Some(10)), false),
+            (late_by(Some(600)), true),
+            (hosts(true), false),
+            (hosts(false), true),
+        ] {
+            let (_, step) = describe(&mismatch, Some("web1"), HostTime::from_unix_millis(0));
+            assert_eq!(step.contains("add --grace"), suggests_grace, "{step}");
+            assert_eq!(step.contains("on web1 first"), suggests_grace, "{step}");
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error, bail};
 
-use crate::commands::host;
+use crate::commands::host::{self, UnfitHost};
 use crate::job::child::JobSpec;
 use crate::job::guard::{Guard, Report};
 use crate::store::Finding;
@@ -17,20 +17,15 @@ const LIMIT: Duration = Duration::from_secs(30);
 
 /// Runs the test job. Call this before any thread is started.
 pub(super) fn finding() -> Finding {
-    match run() {
-        Ok(()) => Finding::fine(CHECK, "a test job ran under its guard"),
-        Err(error) => {
-            // Error messages have the form "problem; remedy".
-            let message = format!("{error:#}");
-            let (seen, remedy) = message.split_once("; ").unwrap_or((&message, OTHER_REMEDY));
-            Finding::failure(
-                CHECK,
-                seen,
-                "no job can run on this host",
-                remedy.to_owned(),
-            )
-        }
-    }
+    let Err(error) = run() else {
+        return Finding::fine(CHECK, "a test job ran under its guard");
+    };
+
+    let (seen, remedy) = match error.downcast::<UnfitHost>() {
+        Ok(unfit) => (unfit.problem, unfit.remedy),
+        Err(other) => (format!("{other:#}"), OTHER_REMEDY),
+    };
+    Finding::failure(CHECK, seen, "no job can run on this host", remedy)
 }
 
 const OTHER_REMEDY: &str =
@@ -58,8 +53,11 @@ fn run() -> Result<(), Error> {
         .context("cannot start the guard process")?;
 
     let deadline = clock::now() + LIMIT;
-    if let Err(fault) = guard.start(Vec::new(), deadline) {
-        bail!(fault.text);
+    if guard.start(Vec::new(), deadline).is_err() {
+        bail!(UnfitHost {
+            problem: Guard::DIED_EARLY.to_owned(),
+            remedy: Guard::RUN_AGAIN,
+        });
     }
 
     while let Some(socket) = guard.socket() {

@@ -5,7 +5,7 @@ use nix::libc;
 use super::spec::RunSpec;
 use crate::commands::daily_mail::{MailRole, REMARK};
 use crate::exit::{Exit, Status};
-use crate::job::outcome::Outcome;
+use crate::job::outcome::{Outcome, Unstarted};
 use crate::job::supervisor::Supervisor;
 use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
 use crate::output::{Console, ErrorMessage};
@@ -118,7 +118,7 @@ impl RunResult {
             // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
             (Outcome::Ended(_), _) => console.advise(reason),
             // Only "command not found" gets a hint here: other launch errors state their cause.
-            (Outcome::NotStarted(_), None) if reason.starts_with("command not found") => {
+            (Outcome::NotStarted(fault), None) if fault.kind == Unstarted::NotFound => {
                 let hint = "check its name and its path";
                 console.error(&ErrorMessage::from_line(reason).or_hint(hint.to_owned()));
             }

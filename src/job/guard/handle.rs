@@ -58,6 +58,11 @@ enum Duty {
 }
 
 impl Guard {
+    /// The problem and the remedy in the only error of [`Self::start`].
+    pub(crate) const DIED_EARLY: &str = "the job was not started, because its guard process \
+                                         (lock-guard) died while dblock waited for the lock";
+    pub(crate) const RUN_AGAIN: &str = "run it again";
+
     /// Forks the guard of a job. Call it while there is one thread, and before signal
     /// handlers are installed. `spec` runs in the child, still in the caller's process group.
     ///
@@ -122,9 +127,7 @@ impl Guard {
         if !self.order(&Order::Start { set, deadline }) {
             return Err(StartFault {
                 kind: Unstarted::NoProcess,
-                text: "the job was not started, because its guard process (lock-guard) died \
-                       while dblock waited for the lock; run it again"
-                    .to_owned(),
+                text: format!("{}; {}", Self::DIED_EARLY, Self::RUN_AGAIN),
             });
         }
 

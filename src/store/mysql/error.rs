@@ -170,7 +170,9 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
             ))
         }
         _ => match tls::explain(stream_error(error)?)? {
-            TlsFault::Permanent(why) => Denied(format!("cannot use TLS with {server}: {why}")),
+            TlsFault::Permanent(why) | TlsFault::ClientCertificate(why) => {
+                Denied(format!("cannot use TLS with {server}: {why}"))
+            }
             TlsFault::Temporary(why) => Unreachable(format!("cannot use TLS with {server}: {why}")),
         },
     })

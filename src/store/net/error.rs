@@ -155,7 +155,10 @@ fn is_hang_up(error: &io::Error) -> bool {
 }
 
 fn describe(error: &io::Error) -> String {
-    if let Some(TlsFault::Permanent(why) | TlsFault::Temporary(why)) = explain(error) {
+    if let Some(
+        TlsFault::Permanent(why) | TlsFault::ClientCertificate(why) | TlsFault::Temporary(why),
+    ) = explain(error)
+    {
         return why;
     }
     match error.kind() {

@@ -21,6 +21,8 @@ pub(super) enum Fault {
     Unconfirmed(ServerError),
     /// dblock refuses to continue. The text follows the server's name.
     Unsuitable(String),
+    /// dblock refuses to send the password, because others on the network could read it.
+    Unprotected,
 }
 
 impl From<io::Error> for Fault {
@@ -112,6 +114,8 @@ enum Meaning {
 const SEE_LOG: &str = "see the server's log";
 const SEE_POOL: &str = "check the server, and any pool in between";
 const LOGIN: &str = "check the user and the password";
+const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
+                           (sslmode=require), or scram-sha-256 in its pg_hba.conf";
 
 /// Pgpool-II reports every failed login as an authentication failure. These texts in the error's
 /// detail identify an outage.
@@ -190,6 +194,7 @@ impl Fault {
                  standbys"
             )),
             Self::Unsuitable(why) => Denied(format!("{server} {why}")),
+            Self::Unprotected => Denied(format!("{server} {UNPROTECTED}")),
         }
     }
 
@@ -209,6 +214,7 @@ impl Fault {
                 other => other,
             },
             Self::Unsuitable(why) => Denied(format!("{server} {why}")),
+            Self::Unprotected => Denied(format!("{server} {UNPROTECTED}")),
         };
 
         let cause = match self {

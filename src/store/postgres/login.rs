@@ -22,8 +22,6 @@ const REJECTED: Option<&str> = Some("28000");
 
 const UNBOUND: &str = "offers no login with channel binding, which channel_binding requires; it \
                        needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
-const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
-                           (sslmode=require), or scram-sha-256 in its pg_hba.conf";
 const NO_DIRECT_TLS: &str = "it does not answer a login that begins in plain text, and dblock \
                              does not support sslnegotiation=direct; connect to the server itself, \
                              or to a proxy that works with sslnegotiation=postgres";
@@ -56,7 +54,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         match log_in(&mut open, database, dial, false) {
             // The first error is more useful, for example if LDAP has refused the password.
             Err(Fault::Unsuitable(_)) if server_gave_reason => {}
-            Err(Fault::Unsuitable(why)) if why == UNPROTECTED => {}
+            Err(Fault::Unprotected) => {}
             Err(fault) if fault.code() == REJECTED => {}
             second => result = second,
         }
@@ -230,7 +228,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
         Message::AuthenticationCleartextPassword => {
             // The clouds' proxies listen on the loopback address, and add TLS themselves.
             if !open.key.is_encrypted && !dial.peer.is_local() {
-                return Err(unsuitable(UNPROTECTED));
+                return Err(Fault::Unprotected);
             }
             let password = password?.as_bytes();
             open.send(|output| frontend::password_message(password, output))?;

@@ -12,6 +12,8 @@ use crate::store::quotation::quote;
 pub(crate) enum TlsFault {
     /// A retry will fail too, until somebody changes something.
     Permanent(String),
+    /// Like `Permanent`: the server wants a client certificate, or another one.
+    ClientCertificate(String),
     /// A retry may succeed.
     Temporary(String),
 }
@@ -61,12 +63,13 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
 }
 
 fn explain_alert(alert: Alert) -> TlsFault {
-    let rejects =
-        |why| TlsFault::Permanent(format!("it rejects the client certificate (ssl-cert){why}"));
+    let rejects = |why| {
+        TlsFault::ClientCertificate(format!("it rejects the client certificate (ssl-cert){why}"))
+    };
     match alert {
-        Alert::CertificateRequired => {
-            permanent("it requires a client certificate; set ssl-cert and ssl-key")
-        }
+        Alert::CertificateRequired => TlsFault::ClientCertificate(
+            "it requires a client certificate; set ssl-cert and ssl-key".to_owned(),
+        ),
         Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
         Alert::CertificateExpired | Alert::CertificateRevoked => {
             rejects(", which is no longer valid; get a new one")

@@ -68,14 +68,10 @@ pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Fa
     };
     let is_closed = cause != FailureKind::Other;
     let error = match tls::explain(error) {
-        Some(TlsFault::Permanent(why))
-            if why.contains("ssl-cert") && !server.tls.has_identity() =>
-        {
-            Denied(format!(
-                "{server} requires a client certificate: set ssl-cert and ssl-key, or \
+        Some(TlsFault::ClientCertificate(_)) if !server.tls.has_identity() => Denied(format!(
+            "{server} requires a client certificate: set ssl-cert and ssl-key, or \
                  ssl.clientAuth=none on the server"
-            ))
-        }
+        )),
         None if is_closed && server.tls.is_required() && !was_sent => Transient(format!(
             "{server} does not answer with TLS: name its secureClientPort, or raise \
              maxClientCnxns if this host has that many connections"

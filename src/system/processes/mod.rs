@@ -19,7 +19,8 @@ pub(crate) use self::signalling::{kill_round, signal_all};
 pub(super) use self::signalling::{pin, send_pinned};
 pub use self::tree::{Entry, check_view, children, descendants, is_below, members};
 pub(crate) use self::tree::{
-    families, glimpse_other_namespace, in_other_namespaces, is_alive, is_reboot_job, remains,
+    ViewFault, check_proc, families, glimpse_other_namespace, in_other_namespaces, is_alive,
+    is_reboot_job, remains,
 };
 pub(super) use self::waiting::check_questions;
 pub use self::waiting::{Ended, Fate, Question, ask, has_dead_child, has_living_child};

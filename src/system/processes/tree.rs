@@ -121,21 +121,35 @@ pub(crate) fn is_alive(pid: Pid) -> bool {
     Entry::of(pid).is_some_and(|entry| !entry.is_dead())
 }
 
+/// Why `/proc` does not show the processes of a job.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ViewFault {
+    OtherNamespace,
+    NotMounted,
+}
+
 /// Checks whether the processes of a job can be found.
+pub(crate) fn check_proc() -> Result<(), ViewFault> {
+    // A mount from another namespace has other pids (pid_namespaces(7)).
+    match fs::read_link("/proc/self") {
+        Ok(own) if own.to_str() == Some(&getpid().to_string()) => Ok(()),
+        Ok(_) => Err(ViewFault::OtherNamespace),
+        Err(_) => Err(ViewFault::NotMounted),
+    }
+}
+
+/// Checks whether the processes of a job can be found, for users of the library.
 ///
 /// # Errors
 ///
 /// Returns a description of the problem with `/proc`, and a remedy.
 pub fn check_view() -> Result<(), &'static str> {
-    // A mount from another namespace has other pids (pid_namespaces(7)).
-    match fs::read_link("/proc/self") {
-        Ok(own) if own.to_str() == Some(&getpid().to_string()) => Ok(()),
-        Ok(_) => Err(
-            "/proc belongs to another pid namespace; mount it for this one (mount -t \
-                      proc proc /proc)",
-        ),
-        Err(_) => Err("/proc is not mounted (mount -t proc proc /proc)"),
-    }
+    check_proc().map_err(|fault| match fault {
+        ViewFault::OtherNamespace => {
+            "/proc belongs to another pid namespace; mount it for this one (mount -t proc proc /proc)"
+        }
+        ViewFault::NotMounted => "/proc is not mounted (mount -t proc proc /proc)",
+    })
 }
 
 /// One search of `/proc`. Create a new listing for each search, because it may cache what it has

@@ -54,6 +54,10 @@ fn run_and_doctor_name_a_call_that_the_kernel_refuses() {
         let guard = findings.find(|it| it["check"] == "guard").expect(name);
         assert_eq!(guard["severity"], "failure");
         assert!(guard["seen"].to_string().contains(name), "{guard}");
+        assert!(
+            guard["remedy"].to_string().contains("Linux 3.17"),
+            "{guard}"
+        );
     }
     let history = store.dblock().args(["history", "--json"]).run().code(0);
     assert!(!history.text().contains("\"k\""), "{history:?}");
