@@ -81,9 +81,9 @@ fn printed(text: &str) -> Result<Exit, Error> {
 pub(super) fn failed(error: &Error) -> Exit {
     let line = format!("{error:#}");
     // `NO_STORE` is the only error whose advice follows a colon.
-    let message = match line.strip_prefix(config::NO_STORE) {
-        Some(advice) if advice.starts_with(':') => ErrorMessage::new(config::NO_STORE, advice),
-        _ => ErrorMessage::from_line(&line),
+    let message = match config::advice_for_no_store(&line) {
+        Some(advice) => ErrorMessage::new(config::NO_STORE, advice),
+        None => ErrorMessage::from_line(&line),
     };
     Console::default().error(&message);
     Exit::of(error)

@@ -14,7 +14,7 @@ use crate::lock::{Holder, Key, State, Who, foremost};
 use crate::output::{self, Console, ErrorMessage, RunLine, Suggester, on_key};
 use crate::records::{Mark, MarkKind, RunDetails};
 use crate::schedule::{Remarks, ScheduledStart, SkipReason};
-use crate::store::StoreError;
+use crate::store::{StoreError, phrases};
 use crate::system::clock;
 
 /// A refusal as the user sees it.
@@ -137,11 +137,14 @@ impl Refused {
             },
             // `--wait` begins to count only once the store has answered.
             Refusal::Failed(StoreError::Unreachable(why))
-                if claim.wait_limit != WaitLimit::None && !why.contains("--connect-timeout") =>
+                if claim.wait_limit != WaitLimit::None
+                    && !phrases::advises_connect_timeout(&why) =>
             {
                 Self {
-                    advice: "; to wait for a store that is starting, raise --connect-timeout"
-                        .to_owned(),
+                    advice: format!(
+                        "; to wait for a store that is starting, {}",
+                        phrases::RAISE_CONNECT_TIMEOUT
+                    ),
                     ..StoreError::Unreachable(why).into()
                 }
             }

@@ -7,8 +7,7 @@ use std::path::Path;
 
 use nix::unistd::{Group, User, geteuid};
 
-/// The beginning of the advice to ask as a user who can read the file.
-pub(crate) const RUN_AS_READER: &str = "run dblock as that user";
+use crate::store::phrases::SWITCH_USER;
 
 /// Returns why a file cannot be read and, if it belongs to someone else, who can read it.
 pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
@@ -44,7 +43,7 @@ fn readers(path: &Path) -> Option<String> {
         user.clone()
     };
     Some(format!(
-        "only {who} may {action}; {RUN_AS_READER}, as in: sudo -u {user} dblock status"
+        "only {who} may {action}; {SWITCH_USER}, as in: sudo -u {user} dblock status"
     ))
 }
 

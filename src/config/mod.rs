@@ -36,7 +36,6 @@ mod settings;
 mod sourced;
 mod sources;
 
-pub(crate) use access::RUN_AS_READER;
 pub(crate) use caller::{
     claimant, command_for_job_id, directory, is_recorded_exactly, machine, outer_leases,
     surrounding_lease,
@@ -53,4 +52,4 @@ pub(crate) use lints::file_lints;
 pub(crate) use secret::protect;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;
-pub(crate) use sources::{NO_STORE, Sources, nothing_configured, settings};
+pub(crate) use sources::{NO_STORE, Sources, advice_for_no_store, nothing_configured, settings};

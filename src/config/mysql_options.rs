@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::environment::Environment;
 use super::layer::Layer;
-use super::option_file::{Found, NOT_AGAIN, OptionFileError, Setting};
+use super::option_file::{Found, OptionFileError, Setting, is_about_repeated_include};
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
 use crate::cli::StoreArgs;
 use crate::durations;
@@ -100,7 +100,7 @@ impl MysqlOptions {
             options.layer.files.push(Sourced::new(path, "option file"));
         }
         for message in found.left_out {
-            if message.contains(NOT_AGAIN) {
+            if is_about_repeated_include(&message) {
                 options.layer.advice.push(message);
             } else {
                 options.layer.warnings.push(message);

@@ -17,9 +17,8 @@ use crate::system::files::{expand_home, read_text};
 /// How deeply includes may be nested.
 const MAX_DEPTH: usize = 10;
 
-/// Marks a message about an include that has been read before, at least in part. Most likely it is
-/// circular, and nothing is lost.
-pub(super) const NOT_AGAIN: &str = "is not read again";
+/// Marks a message for [`is_about_repeated_include`]. The public [`Found`] has room only for texts.
+const NOT_AGAIN: &str = "is not read again";
 
 /// How many options all files together may have.
 const MAX_SETTINGS: usize = 100_000;
@@ -206,6 +205,12 @@ impl Found {
     }
 }
 
+/// Returns whether a message in [`Found::left_out`] is about an include that has been read before,
+/// at least in part. Most likely it is circular, and nothing is lost.
+pub(super) fn is_about_repeated_include(message: &str) -> bool {
+    message.contains(NOT_AGAIN)
+}
+
 type Parsed = Result<(), OptionFileError>;
 
 fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> OptionFileError {
@@ -345,5 +350,16 @@ mod tests {
         found.read_named(&file).expect("no fault");
         assert!(found.settings.is_empty());
         assert_eq!(found.left_out.len(), 1);
+        assert!(!is_about_repeated_include(&found.left_out[0]));
+    }
+
+    #[test]
+    fn a_circular_include_is_recognised_as_repeated() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("a.cnf");
+        fs::write(&file, format!("!include {}\n", file.display())).expect("a file");
+        let mut found = Found::default();
+        found.read_named(&file).expect("no fault");
+        assert!(is_about_repeated_include(&found.left_out[0]), "{found:?}");
     }
 }

@@ -8,7 +8,7 @@ use super::settings::credential_variables;
 use super::sourced::{ConfigError, Sourced};
 use crate::job::child::{CaptureError, capture};
 use crate::lock::to_millis;
-use crate::store::{Field, Fields, LoginSource, StoreError};
+use crate::store::{Field, Fields, LoginSource, StoreError, phrases};
 
 /// Returns a source that rereads the login by calling `merge`. The source fails if the settings now
 /// name another server, whose password must not be sent to the original server.
@@ -47,8 +47,8 @@ pub(super) fn by_command(
     let first = first.clone();
     let read = move |urgent: Option<Duration>| {
         let password = match urgent {
-            Some(limit) => run_command(&command, limit, "--ttl")?,
-            None => run_command(&command, connect * 4 / 5, "--connect-timeout")?,
+            Some(limit) => run_command(&command, limit, "raise --ttl")?,
+            None => run_command(&command, connect * 4 / 5, phrases::RAISE_CONNECT_TIMEOUT)?,
         };
 
         let mut fields = first.clone();
@@ -64,19 +64,19 @@ pub(super) fn by_command(
     }
 }
 
-/// Returns the password that a command prints. `limit_option` is the option that the user has to
-/// raise if `limit` is too short.
+/// Returns the password that a command prints. `remedy` is what the user has to do if `limit` is
+/// too short.
 fn run_command(
     command: &Sourced<String>,
     limit: Duration,
-    limit_option: &str,
+    remedy: &str,
 ) -> Result<String, StoreError> {
-    let message = |what: &str| StoreError::about_password_command(&command.origin, what);
+    let message = |what: &str| phrases::about_password_command(&command.origin, what);
     let output = match capture(&command.value, credential_variables(None), limit) {
         Ok(output) => output,
         Err(CaptureError::TimedOut) => {
             let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));
-            let what = format!("took over {limit}; raise {limit_option}");
+            let what = format!("took over {limit}; {remedy}");
             return Err(StoreError::Unreachable(message(&what)));
         }
         Err(CaptureError::Failed(why)) => {

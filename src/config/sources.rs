@@ -52,6 +52,13 @@ pub(crate) fn nothing_configured() -> ConfigError {
     ))
 }
 
+/// Returns the rest of a line that [`nothing_configured`] has begun with [`NO_STORE`] and a colon.
+/// The public [`ConfigError`] has no room for the two parts.
+pub(crate) fn advice_for_no_store(line: &str) -> Option<&str> {
+    line.strip_prefix(NO_STORE)
+        .filter(|advice| advice.starts_with(':'))
+}
+
 /// The command line, the environment and the configuration file of one command.
 #[derive(Clone)]
 pub(crate) struct Sources {

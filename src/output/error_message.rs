@@ -28,6 +28,7 @@ impl<'a> ErrorMessage<'a> {
     }
 
     /// Splits a message at its first semicolon, where the errors of stores and settings begin their advice.
+    /// Their public types hold a single text. A caller that has the two parts uses [`Self::new`].
     pub(crate) fn from_line(line: &'a str) -> Self {
         let semicolon = words(line)
             .into_iter()

@@ -4,10 +4,6 @@ use thiserror::Error;
 
 pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;
 
-/// How the text of a failed `password-command` begins. [`StoreError`] is public and exhaustive, so
-/// that error cannot have a variant of its own.
-const PASSWORD_COMMAND: &str = "password-command (";
-
 /// A failed call to a store. The texts never contain a secret.
 #[derive(Clone, Debug, Error, Hash)]
 pub enum StoreError {
@@ -38,16 +34,6 @@ impl StoreError {
     /// Returns the error for a feature that the store lacks.
     pub(super) fn not_offered(what: &str) -> Self {
         Self::Denied(format!("the store does not support {what}"))
-    }
-
-    /// Returns the text for a `password-command` that was set in `origin` and has gone wrong.
-    pub(crate) fn about_password_command(origin: &str, what: &str) -> String {
-        format!("{PASSWORD_COMMAND}{origin}) {what}")
-    }
-
-    /// Returns whether there was no password to try, because `password-command` has failed.
-    pub(crate) fn is_failed_password_command(&self) -> bool {
-        matches!(self, Self::Denied(text) if text.contains(PASSWORD_COMMAND))
     }
 
     /// Returns whether the call may have been executed after all.

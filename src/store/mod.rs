@@ -9,6 +9,7 @@
 //! | `contract.rs` | [`Store`]: what every store does, and what it may offer |
 //! | `parts.rs` | the private traits that the built-in stores implement, and `Store` derived from them |
 //! | `answers.rs`, `error.rs` | the results of calls |
+//! | `phrases.rs` | the words by which dblock recognises its own errors |
 //! | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
 //! | `keywords.rs` | libpq's connection strings |
@@ -61,6 +62,7 @@ mod net;
 mod parts;
 mod password_command;
 mod passwords;
+pub(crate) mod phrases;
 #[cfg(feature = "postgres")]
 mod postgres;
 #[cfg(feature = "net")]

@@ -14,7 +14,7 @@ use super::machine::{Account, Machine};
 use crate::commands::listing::{RowFilter, each_row};
 use crate::commands::session::Session;
 use crate::commands::trial;
-use crate::config::{self, ConfigError, NO_STORE, RUN_AS_READER};
+use crate::config::{self, ConfigError, NO_STORE};
 use crate::crontab::{
     CronHost as _, ExpectedJob, KeyDoubt, LONG_TTL, Launch, StoreSetting, StoredJob, StoredJobs,
 };
@@ -23,6 +23,7 @@ use crate::lock::{Grant, Key, Owner, Query, Token, Ttl};
 use crate::output::Console;
 use crate::records::Conversion;
 use crate::schedule::Declarer;
+use crate::store::phrases::{self, ShellAdvice};
 use crate::store::{self, Feature, Requirement, Store, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
@@ -37,6 +38,11 @@ const RUNS: u32 = 1000;
 /// program will run a crontab.
 pub(super) const NOT_ONLY_CRON: &str =
     "that holds for cron, not for supercronic: see docs/deploying.md";
+
+/// The settings that cron finds name no store. [`with_advice_for_cron`] adds the remedy.
+#[derive(Debug, thiserror::Error)]
+#[error("{NO_STORE}")]
+struct NoStore;
 
 /// The stores that the jobs of a crontab use.
 pub(super) struct Stores<'a> {
@@ -299,7 +305,7 @@ fn examine(
     // This fails for a mistake in the defaults of `run`, as each run would.
     config::in_force(session.sources.file()?, None, None)?;
     let Some(settings) = session.settings_if_any()? else {
-        return Err(ConfigError::Config(NO_STORE.to_owned()).into());
+        return Err(NoStore.into());
     };
 
     let mut store = settings.endpoint.open(trial::limits(settings));
@@ -381,18 +387,19 @@ fn with_advice_for_cron(error: Error, account: &Account, file: &str) -> Error {
     let text = format!("{error:#}");
     let no_variables = format!("cron does not pass your variables on; {NOT_ONLY_CRON}");
 
-    let advised = if text == NO_STORE {
-        format!("{NO_STORE}; put url = \"mysql://USER@HOST/DATABASE\" into {file}; {no_variables}")
-    } else if let Some((problem, _)) = text.split_once("set DBLOCK_PASSWORD") {
-        format!(
+    let advised = match phrases::shell_advice(&text) {
+        Some((problem, ShellAdvice::SetPassword)) => format!(
             "{problem}put the password into a file that only this user can read, and the line \
              password-file = \"PATH\" at the top of the configuration file, such as {file}; \
              {no_variables}"
-        )
-    } else if let Some((problem, _)) = text.split_once(RUN_AS_READER) {
-        format!("{problem}give {} access to it", account.name)
-    } else {
-        return error;
+        ),
+        Some((problem, ShellAdvice::SwitchUser)) => {
+            format!("{problem}give {} access to it", account.name)
+        }
+        None if error.is::<NoStore>() => {
+            format!("{text}; put url = \"mysql://USER@HOST/DATABASE\" into {file}; {no_variables}")
+        }
+        None => return error,
     };
     ConfigError::Config(advised).into()
 }

@@ -266,17 +266,6 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
     findings
 }
 
-/// Completes the advice for missing tables: the account of a job is rarely allowed to
-/// create them.
-pub(super) fn name_the_administrator(finding: &mut Finding) {
-    let lacks_tables =
-        finding.seen.contains("tables are missing") || finding.seen.contains("does not exist");
-    if lacks_tables && finding.remedy.starts_with("run 'dblock init'") {
-        finding.remedy += "\nif this account may not create tables, ask an administrator\n\
-                           to run the statements of 'dblock init --print-sql'";
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

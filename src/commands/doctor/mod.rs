@@ -174,7 +174,6 @@ impl Hosts {
         findings.extend(checks::clocks(&offsets));
         findings.extend(checks::writers(&writers));
         findings.extend(checks::origins(&findings));
-        findings.iter_mut().for_each(checks::name_the_administrator);
         findings
     }
 }

@@ -10,7 +10,7 @@ use crate::lease::REFUSAL_PATIENCE;
 use crate::lease::call::{Call, Reply};
 use crate::lock::Grant;
 use crate::schedule::Stage;
-use crate::store::{End, StoreError};
+use crate::store::{End, StoreError, phrases};
 use crate::system::clock::Tick;
 
 /// How often a call that cleans up is repeated. The connection may break, especially after a
@@ -102,7 +102,7 @@ impl Acquisition {
         self.stray_rows.forget_oldest();
         self.retries.reset_count();
         let is_refused_login =
-            matches!(error, StoreError::Denied(_)) && !error.is_failed_password_command();
+            matches!(error, StoreError::Denied(_)) && !phrases::is_failed_password_command(&error);
         let mut failures = self.contact.failed(error, now);
 
         if is_refused_login {
@@ -142,8 +142,8 @@ impl Acquisition {
             }
             // The password may be changing, or the service behind `password-command` may be down.
             StoreError::Denied(_) => {
-                let has_no_second_chance =
-                    self.wanted.scheduled_start.is_some() && error.is_failed_password_command();
+                let has_no_second_chance = self.wanted.scheduled_start.is_some()
+                    && phrases::is_failed_password_command(error);
                 !(self.is_waiting() || self.stray_rows.has_own() || has_no_second_chance)
             }
             other => !other.is_retryable(),
@@ -203,9 +203,9 @@ impl Acquisition {
         }
 
         Refusal::Failed(StoreError::Unreachable(format!(
-            "no answer from the database within {}; if it is slow to wake up, raise \
-             --connect-timeout",
-            humantime::format_duration(self.wanted.contact)
+            "no answer from the database within {}; if it is slow to wake up, {}",
+            humantime::format_duration(self.wanted.contact),
+            phrases::RAISE_CONNECT_TIMEOUT
         )))
     }
 

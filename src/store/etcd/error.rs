@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
 use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::phrases::SET_PASSWORD;
 use crate::store::tls;
 
 /// Advice for an unhealthy cluster.
@@ -130,9 +131,9 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
         INVALID if says("authentication failed") => {
             no_login("the user or the password is wrong; check 'dblock config show'")
         }
-        INVALID if says("user name") => {
-            no_login("it requires an account; put a user into the URL, and set DBLOCK_PASSWORD")
-        }
+        INVALID if says("user name") => no_login(&format!(
+            "it requires an account; put a user into the URL, and {SET_PASSWORD}"
+        )),
         FORBIDDEN => denied(
             "denies access: grant the account a role that may read and write keys with the prefix \
              dblock/",

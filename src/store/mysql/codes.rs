@@ -1,5 +1,7 @@
 //! What the server's error codes mean, and what to do about them. Pure.
 
+use crate::store::phrases;
+
 /// The class of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Meaning {
@@ -66,7 +68,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         1290 if message.contains("read-only") || message.contains("read_only") => read_only,
 
         1290 | 1231 => denied, // another option; a check in the session's settings
-        1045 => Denied.with("set DBLOCK_PASSWORD or DBLOCK_PASSWORD_FILE"),
+        1045 => Denied.with(phrases::SET_PASSWORD_OR_FILE),
         1044 | 1142 | 1143 | 1227 | 1370 => {
             Denied.with("check the URL, or have an administrator apply 'dblock init --print-sql'")
         }
@@ -81,7 +83,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         1251 | 1524 => Denied.with("give the account another authentication plugin"),
         1665 => Denied.with("set binlog_format to ROW or MIXED"),
         1698 => Denied
-            .with("use an account with a password, or run dblock as that user through the socket"),
+            .with(phrases::USE_PASSWORD_OR_SWITCH_USER),
         1820 | 1862 => Denied.with("set a new password with ALTER USER"),
         3118 | 3955 | 4151 => Denied.with("unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
         3159 => Denied.with("set ssl-mode=required"),
@@ -89,7 +91,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         4501 => Denied.with("use MySQL Router's read-write port, which is 6446 by default"),
 
         1146 => Schema.with("create them with 'dblock init'"),
-        1054 => Schema.with("run 'dblock init'"),
+        1054 => Schema.with(phrases::RUN_INIT),
         1064 => Schema.with("dblock needs MySQL 5.7, MariaDB 10.5 or newer"),
         1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column
         // Somebody has added a unique key, a foreign key or a CHECK.

@@ -11,6 +11,7 @@ use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
 use crate::store::net::{self, Failure, FailureKind, Server, ServerAddress, is_timeout};
+use crate::store::phrases::TABLES_ARE_MISSING;
 use crate::store::quotation::quote;
 use crate::store::tls::{self, TlsFault};
 
@@ -102,7 +103,9 @@ fn refusal(sent: &MySqlError, server: &Server) -> StoreError {
             Denied(format!("{server} refuses: {text}"))
         }
         (Meaning::Denied, _) => Denied(says("refuses")),
-        (Meaning::Schema, 1146) => tables(format!("are missing on {server}")),
+        (Meaning::Schema, 1146) => Schema(format!(
+            "{TABLES_ARE_MISSING} on {server}: {text}; {advice}"
+        )),
         (Meaning::Schema, 1054) => tables(format!("on {server} are from an earlier version")),
         (Meaning::Schema, _) => tables(format!("on {server} do not fit dblock's schema")),
     }

@@ -7,6 +7,7 @@ use std::io::{self, ErrorKind};
 use super::server::Server;
 use super::server_address::ServerAddress;
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
+use crate::store::phrases::RAISE_CONNECT_TIMEOUT;
 use crate::store::tls::{TlsFault, explain, is_mismatch};
 use crate::system::errors;
 
@@ -56,8 +57,13 @@ impl From<StoreError> for Failure {
     }
 }
 
-/// The advice after a connection has timed out. A database that sleeps when idle needs it.
-const SLOW: &str = "; if it is slow to wake up, raise --connect-timeout";
+/// Adds the advice after a connection has timed out. A database that sleeps when idle needs it.
+fn with_advice_if_slow(text: String, error: &io::Error) -> String {
+    if !is_timeout(error) {
+        return text;
+    }
+    format!("{text}; if it is slow to wake up, {RAISE_CONNECT_TIMEOUT}")
+}
 
 /// A read from a socket that times out returns EAGAIN (socket(7), SO_RCVTIMEO).
 pub(crate) fn is_timeout(error: &io::Error) -> bool {
@@ -80,11 +86,13 @@ pub(crate) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
     match explain(error) {
         Some(TlsFault::Temporary(_)) if !is_mismatch(error) => Unreachable(tls),
         Some(_) => Denied(tls),
-        None if is_timeout(error) || is_hang_up(error) => Unreachable(format!(
-            "cannot reach {server}: {why}; if it is running, check the port, and whether that port \
-             uses TLS{}",
-            if is_timeout(error) { SLOW } else { "" }
-        )),
+        None if is_timeout(error) || is_hang_up(error) => {
+            let text = format!(
+                "cannot reach {server}: {why}; if it is running, check the port, and whether that \
+                 port uses TLS"
+            );
+            Unreachable(with_advice_if_slow(text, error))
+        }
         None => Unreachable(format!("cannot reach {server}: {why}")),
     }
 }
@@ -103,8 +111,7 @@ pub(super) fn at_connect(address: &ServerAddress, error: &io::Error) -> StoreErr
         (_, PermissionDenied) => {
             "this host forbids the connection; check its firewall and security policy"
         }
-        _ if is_timeout(error) => &(describe(error) + SLOW),
-        _ => &describe(error),
+        _ => &with_advice_if_slow(describe(error), error),
     };
     Unreachable(format!("cannot reach {address}: {why}"))
 }

@@ -8,6 +8,7 @@ use std::net::Ipv6Addr;
 
 use percent_encoding::percent_decode_str;
 
+use crate::store::phrases::SET_PASSWORD;
 use crate::store::tls::TlsMode;
 use crate::store::{Field, Secret, UrlError, UrlFields};
 use crate::url::{UrlParts, normalise, password_in_parameter};
@@ -308,7 +309,7 @@ pub(crate) fn decode(text: &str) -> Result<String, &'static str> {
 fn hint(problem: &str) -> String {
     format!(
         "{problem}; percent-encode special characters in the password (@ as %40, / as %2F, # as \
-         %23, ? as %3F), or set DBLOCK_PASSWORD"
+         %23, ? as %3F), or {SET_PASSWORD}"
     )
 }
 

@@ -9,6 +9,7 @@ use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
 use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::phrases::{self, TABLES_ARE_MISSING};
 use crate::store::quotation::quote;
 
 #[derive(Debug)]
@@ -85,19 +86,27 @@ impl ServerError {
 
     fn explain(&self, server: &Server) -> StoreError {
         let (meaning, advice) = self.look_up();
-        let text = format!("{} ({}); {advice}", self.message, self.code);
+        let text = format!("{} ({}){BEFORE_ADVICE}{advice}", self.message, self.code);
         match meaning {
             Meaning::Again => Transient(format!("{server} reports a temporary error: {text}")),
             Meaning::Full => Transient(format!("{server} has no connection left: {text}")),
             Meaning::Gone => Unavailable(format!("{server} is unavailable: {text}")),
             Meaning::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
             Meaning::Denied => Denied(format!("{server} refuses: {text}")),
-            Meaning::Missing => Schema(format!("the tables are missing on {server}: {text}")),
+            Meaning::Missing => Schema(format!("{TABLES_ARE_MISSING} on {server}: {text}")),
             Meaning::Unfit => Schema(format!(
                 "the tables on {server} do not fit dblock's schema: {text}"
             )),
         }
     }
+}
+
+const BEFORE_ADVICE: &str = "; ";
+
+/// Returns the text of a server's error without dblock's advice, for a caller that has better advice.
+pub(super) fn without_advice(text: &str) -> &str {
+    text.split_once(BEFORE_ADVICE)
+        .map_or(text, |(problem, _)| problem)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,15 +163,15 @@ const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("25006", "", Meaning::ReadOnly, "name the primary in the URL, or list all hosts"),
     ("28P01", "", Meaning::Denied, LOGIN),
     ("28", "role \"", Meaning::Denied, "name another user, or see 'dblock init --print-sql'"),
-    ("28", "Peer", Meaning::Denied, "run dblock as that user, or name a host to use a password"),
+    ("28", "Peer", Meaning::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
     ("28", "certificate", Meaning::Denied, "set sslcert and sslkey to those of this user"),
     ("28", "", Meaning::Denied, "check the user, sslmode, and the server's pg_hba.conf"),
     ("3D000", "", Meaning::Denied, "check its name in the URL, or create it"),
-    ("3F000 42P01", "", Meaning::Missing, "run 'dblock init'"),
+    ("3F000 42P01", "", Meaning::Missing, phrases::RUN_INIT),
     ("40", "", Meaning::Again, "try again"),
     ("42501", "row-level", Meaning::Unfit, "disable row-level security on them"),
     ("42501", "", Meaning::Denied, "have an administrator run what 'dblock init --print-sql' prints"),
-    ("42703", "", Meaning::Unfit, "run 'dblock init' to upgrade them"),
+    ("42703", "", Meaning::Unfit, phrases::RUN_INIT_TO_UPGRADE),
     ("53100", "", Meaning::Again, "free some space on the server's disk"),
     ("53300", "", Meaning::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
     ("55P03 57014", "", Meaning::Again, "'dblock doctor' shows who blocks the tables"),

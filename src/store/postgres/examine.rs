@@ -6,7 +6,7 @@ use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::schema;
 use crate::store::quotation::quote;
 use crate::store::sql::{Columns, Result, SqlClient, Tables as _, schema_finding};
-use crate::store::{Finding, ORIGIN, Severity};
+use crate::store::{Finding, ORIGIN, Severity, phrases};
 
 const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
     substring(replace(version(), '-YB-', 'YugabyteDB'), 'CockroachDB|YugabyteDB') AS imitation, \
@@ -98,7 +98,7 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let is_usable = found.is_ok();
     let mut tables = schema_finding(found)?;
     // `dblock init` only adds what is missing.
-    if tables.severity == Severity::Failure && !tables.seen.contains("run 'dblock init'") {
+    if tables.severity == Severity::Failure && !phrases::advises_init(&tables.seen) {
         tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
     }
     findings.push(tables);

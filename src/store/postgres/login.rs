@@ -14,6 +14,7 @@ use super::protocol::Connection;
 use super::scram::{ChannelBinding, ITERATIONS_MAX, Scram};
 use crate::store::StoreError;
 use crate::store::net::{Dial, Failure, FailureKind, Peer};
+use crate::store::phrases::SET_PASSWORD;
 use crate::store::quotation::quote;
 use crate::store::tls::{self, Certificate};
 
@@ -194,7 +195,7 @@ fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> 
     let password = database.password(dial);
     let password = password.as_deref().ok_or_else(|| {
         Fault::Unsuitable(format!(
-            "asks for the password of '{}'; set DBLOCK_PASSWORD_FILE, or add a line for this host \
+            "asks for the password of '{}'; {SET_PASSWORD}_FILE, or add a line for this host \
              to ~/.pgpass",
             quote(user)
         ))

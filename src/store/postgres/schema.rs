@@ -7,7 +7,9 @@ use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
 use super::database::user;
+use super::error::without_advice;
 use super::sql::{SHORT_LOCK_TIMEOUT, SQL, TRIMMED, identifier};
+use crate::store::phrases::{DOES_NOT_EXIST, RUN_INIT};
 use crate::store::sql::{
     self, Addition, OptionalColumn, Packet, Result, SqlClient, StatementResult, TextRow, statements,
 };
@@ -200,7 +202,7 @@ pub(super) fn describe() -> [String; 3] {
 pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
     let Some(table) = table.rows.first() else {
         return Err(StoreError::Schema(format!(
-            "the table {LOCKS} does not exist: run 'dblock init'"
+            "the table {LOCKS} {DOES_NOT_EXIST}: {RUN_INIT}"
         )));
     };
 
@@ -255,7 +257,7 @@ fn wanted_column_fault(want: &Column, found: &[TextRow]) -> Option<String> {
     match found.iter().find(|row| row.get("attname") == Some(name)) {
         Some(found) => want.fault(found),
         None if want.can_be_added() => Some(format!(
-            "the table {LOCKS} lacks the column {name}: run 'dblock init'"
+            "the table {LOCKS} lacks the column {name}: {RUN_INIT}"
         )),
         None => Some(format!("the table {LOCKS} has no column {name}")),
     }
@@ -436,7 +438,7 @@ pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
                 state = Initialized::Unchanged;
             }
             Err(StoreError::Denied(why)) if steps[0].statement.starts_with("CREATE SCHEMA") => {
-                let (why, _) = why.split_once("; ").unwrap_or((&why, ""));
+                let why = without_advice(&why);
                 let owner = identifier(user(&client.database.server));
                 return Err(StoreError::Denied(format!(
                     "{why}; the tables must be in the schema dblock, so ask an administrator \

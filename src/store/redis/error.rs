@@ -9,6 +9,7 @@ use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
 use crate::store::net::{self, Server};
+use crate::store::phrases;
 
 /// The server's words (`|` between alternatives), the kind of error, and dblock's message.
 type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
@@ -25,7 +26,7 @@ const MEANINGS: &[KnownRefusal] = &[
          accept that risk with settle=0s in the URL"),
     ("DENIED", Denied, "is in protected mode: give it a password"),
     ("without any password", Denied, "has no password, but dblock was given one: remove it"),
-    ("NOAUTH", Denied, "asks for a password: set DBLOCK_PASSWORD"),
+    ("NOAUTH", Denied, phrases::ASKS_FOR_PASSWORD),
     ("WRONGPASS", Denied, "refuses the user or the password: see 'dblock config show'"),
     ("NOPERM|ACL failure|user executing the script", Denied,
         "denies the account a command or a key: run the ACL SETUSER of docs/stores.md"),

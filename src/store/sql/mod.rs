@@ -47,4 +47,7 @@ pub(super) use state::SqlState;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use store::{LastRecords, SqlStore};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};
-pub(super) use upgrade::{Addition, for_administrator, incomplete, partly_checked, schema_finding};
+pub(super) use upgrade::{
+    Addition, IF_NOT_ALLOWED_TO_CREATE, for_administrator, incomplete, partly_checked,
+    schema_finding,
+};

@@ -2,9 +2,13 @@
 
 use super::dialect::join;
 use super::optional_columns::OptionalColumn;
-use crate::store::{Finding, Result, StoreError};
+use crate::store::{Finding, Result, StoreError, phrases};
 
 const CHECK: &str = "schema";
+
+/// Completes the advice for missing tables: the account of a job is rarely allowed to create them.
+pub(crate) const IF_NOT_ALLOWED_TO_CREATE: &str = "if this account may not create tables, ask an \
+    administrator\nto run the statements of 'dblock init --print-sql'";
 
 /// A column, table or index that is missing.
 #[derive(Debug)]
@@ -69,12 +73,7 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
     Ok(match found {
         Ok(None) => Finding::fine(CHECK, "the tables are up to date"),
         Ok(Some(finding)) => finding,
-        Err(StoreError::Schema(text)) => Finding::failure(
-            CHECK,
-            text,
-            "dblock refuses all locks, because they might not exclude",
-            "run 'dblock init' with an account that may create and alter tables",
-        ),
+        Err(StoreError::Schema(text)) => unfit_tables(&text),
         Err(error) if error.is_retryable() => Finding::warning(
             CHECK,
             error.to_string(),
@@ -83,6 +82,19 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
         ),
         Err(error) => return Err(error),
     })
+}
+
+/// Returns the finding for the text of a [`StoreError::Schema`].
+fn unfit_tables(text: &str) -> Finding {
+    let init = "run 'dblock init' with an account that may create and alter tables";
+    let remedy = if phrases::lacks_tables(text) {
+        format!("{init}\n{IF_NOT_ALLOWED_TO_CREATE}")
+    } else {
+        init.to_owned()
+    };
+
+    let why = "dblock refuses all locks, because they might not exclude";
+    Finding::failure(CHECK, text, why, remedy)
 }
 
 /// Returns the finding for tables that are complete as far as the account can see. It is not a

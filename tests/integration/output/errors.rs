@@ -1,5 +1,8 @@
 //! How the most common errors look in a terminal.
 
+use std::net::TcpListener;
+
+use crate::support::dblock::Dblock;
 use crate::support::pty::{DASH, Terminal};
 use crate::support::store::TestStore;
 
@@ -42,4 +45,34 @@ fn a_job_that_may_not_start_again_is_refused_like_a_busy_key() {
         "dblock run --key invoices --every '0 0 1 6 *' --grace 366d --at-most-once -- false";
     store.shell(command).run().code(1);
     assert_fits_with_hint(&Terminal::with(&store, DASH).command(command));
+}
+
+#[test]
+fn the_advice_for_a_missing_store_begins_after_its_colon() {
+    let store = TestStore::embedded();
+    let screen = Terminal::with(&store, DASH).command("env -u DBLOCK_URL dblock status");
+    assert!(screen.contains("configured\nhint: put url"), "{screen}");
+}
+
+#[test]
+fn a_longer_connect_timeout_is_advised_once() {
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = silent.local_addr().expect("an address");
+
+    let output = Dblock::unconfigured()
+        .env("DBLOCK_URL", format!("mysql://jobs@{address}/ops"))
+        .args([
+            "run",
+            "--key",
+            "k",
+            "--wait",
+            "1s",
+            "--connect-timeout",
+            "1s",
+        ])
+        .job("true")
+        .run()
+        .code(69);
+    let times = output.stderr_text().matches("--connect-timeout").count();
+    assert_eq!(times, 1, "{output:?}");
 }

@@ -3,7 +3,7 @@
 mod replication;
 
 use super::facts::{READ_ONLY, ServerFacts, Unusable, Values, is_galera};
-use crate::store::{CLUSTER, Finding, WRITABLE};
+use crate::store::{CLUSTER, Finding, WRITABLE, phrases, sql};
 
 /// Identifies the server, or the cluster whose members share their data.
 pub(super) fn cluster_id(values: &Values) -> String {
@@ -305,6 +305,10 @@ fn remedy_for(tables: &[Unusable]) -> String {
     if !grants.is_empty() {
         lines.push("run these statements as an administrator:");
         lines.extend(grants);
+    }
+
+    if tables.iter().any(|table| phrases::lacks_tables(&table.why)) {
+        lines.push(sql::IF_NOT_ALLOWED_TO_CREATE);
     }
     lines.join("\n")
 }

@@ -173,7 +173,7 @@ fn account_that_may_not_create_schemas_is_shown_what_to_ask_for() {
         .arg("init")
         .run()
         .code(78)
-        .one_line(&[&statement]);
+        .one_line(&["(42501); the tables must be", &statement]);
     database.query(&statement);
     database.dblock().arg("init").run().code(0);
 }

@@ -1,0 +1,94 @@
+//! The phrases by which dblock recognises its own errors. Pure.
+//!
+//! [`StoreError`] is public and exhaustive, and holds only a text. So is `ConfigError`, which also
+//! reaches a store when a login reads the settings again. A cause that has to be recognised after
+//! it has passed through either is worded with a phrase from here, and recognised only here.
+
+use super::error::StoreError;
+
+/// How the text of a failed `password-command` begins.
+const PASSWORD_COMMAND: &str = "password-command (";
+
+/// Returns the text for a `password-command` that was set in `origin` and has gone wrong.
+pub(crate) fn about_password_command(origin: &str, what: &str) -> String {
+    format!("{PASSWORD_COMMAND}{origin}) {what}")
+}
+
+/// Returns whether there was no password to try, because `password-command` has failed.
+pub(crate) fn is_failed_password_command(error: &StoreError) -> bool {
+    matches!(error, StoreError::Denied(text) if text.contains(PASSWORD_COMMAND))
+}
+
+/// The advice if connecting has taken too long.
+pub(crate) const RAISE_CONNECT_TIMEOUT: &str = "raise --connect-timeout";
+
+pub(crate) fn advises_connect_timeout(text: &str) -> bool {
+    text.contains(RAISE_CONNECT_TIMEOUT)
+}
+
+/// The advice for a missing password. The longer forms are for tables, which cannot format a text.
+pub(super) const SET_PASSWORD: &str = "set DBLOCK_PASSWORD";
+pub(super) const SET_PASSWORD_OR_FILE: &str = "set DBLOCK_PASSWORD or DBLOCK_PASSWORD_FILE";
+pub(super) const ASKS_FOR_PASSWORD: &str = "asks for a password: set DBLOCK_PASSWORD";
+
+/// The advice if only another user has access, and its longer forms.
+pub(crate) const SWITCH_USER: &str = "run dblock as that user";
+pub(super) const SWITCH_USER_OR_NAME_HOST: &str =
+    "run dblock as that user, or name a host to use a password";
+pub(super) const USE_PASSWORD_OR_SWITCH_USER: &str =
+    "use an account with a password, or run dblock as that user through the socket";
+
+/// Advice that a person at a shell can follow, but a line of a crontab cannot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ShellAdvice {
+    SetPassword,
+    SwitchUser,
+}
+
+/// Returns the advice for a shell that a text has, and what comes before it.
+pub(crate) fn shell_advice(text: &str) -> Option<(&str, ShellAdvice)> {
+    if let Some((problem, _)) = text.split_once(SET_PASSWORD) {
+        return Some((problem, ShellAdvice::SetPassword));
+    }
+
+    let (problem, _) = text.split_once(SWITCH_USER)?;
+    Some((problem, ShellAdvice::SwitchUser))
+}
+
+/// The advice for a fault of the tables that `dblock init` mends, and its longer forms.
+pub(super) const RUN_INIT: &str = "run 'dblock init'";
+pub(super) const RUN_INIT_TO_UPGRADE: &str = "run 'dblock init' to upgrade them";
+
+pub(super) fn advises_init(text: &str) -> bool {
+    text.contains(RUN_INIT)
+}
+
+/// How an error begins if the server says that a table is missing.
+pub(super) const TABLES_ARE_MISSING: &str = "the tables are missing";
+
+/// What follows the name of a table that is not in the server's catalog.
+pub(super) const DOES_NOT_EXIST: &str = "does not exist";
+
+/// Returns whether an error of the schema is about a missing table.
+pub(super) fn lacks_tables(text: &str) -> bool {
+    text.contains(TABLES_ARE_MISSING) || text.contains(DOES_NOT_EXIST)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_longer_forms_are_recognised() {
+        for (text, expected) in [
+            (SET_PASSWORD_OR_FILE, ShellAdvice::SetPassword),
+            (ASKS_FOR_PASSWORD, ShellAdvice::SetPassword),
+            (SWITCH_USER_OR_NAME_HOST, ShellAdvice::SwitchUser),
+            (USE_PASSWORD_OR_SWITCH_USER, ShellAdvice::SwitchUser),
+        ] {
+            let found = shell_advice(text).map(|(_, advice)| advice);
+            assert_eq!(found, Some(expected), "{text}");
+        }
+        assert!(advises_init(RUN_INIT_TO_UPGRADE));
+    }
+}
