@@ -55,12 +55,29 @@ pub(crate) fn shell_advice(text: &str) -> Option<(&str, ShellAdvice)> {
     Some((problem, ShellAdvice::SwitchUser))
 }
 
-/// The advice for a fault of the tables that `dblock init` mends, and its longer forms.
+/// The advice for a fault of the tables that `dblock init` mends, in its three forms.
 pub(super) const RUN_INIT: &str = "run 'dblock init'";
 pub(super) const RUN_INIT_TO_UPGRADE: &str = "run 'dblock init' to upgrade them";
+pub(super) const CREATE_WITH_INIT: &str = "create them with 'dblock init'";
 
 pub(super) fn advises_init(text: &str) -> bool {
-    text.contains(RUN_INIT)
+    text.contains(RUN_INIT) || text.contains(CREATE_WITH_INIT)
+}
+
+/// What comes before the statements that mend the tables.
+const RUN_STATEMENTS: &str = "ask an administrator to run this in dblock's database:";
+
+/// Returns the text for a fault of the tables that these statements mend.
+pub(super) fn with_statements(problem: &str, statements: &[String]) -> String {
+    format!("{problem}; {RUN_STATEMENTS} {};", statements.join("; "))
+}
+
+/// Splits a text of [`with_statements`] into the problem and the remedy of a finding, in which each
+/// statement has a line of its own.
+pub(crate) fn split_off_statements(text: &str) -> Option<(&str, String)> {
+    let (problem, statements) = text.split_once(&format!("; {RUN_STATEMENTS} "))?;
+    let lines = statements.replace("; ", ";\n");
+    Some((problem, format!("{RUN_STATEMENTS}\n{lines}")))
 }
 
 /// How an error begins if the server says that a table is missing.

@@ -73,6 +73,7 @@ mod store {
     mod postgres;
     mod redis;
     mod row_lock;
+    mod schema_advice;
     mod sessions;
     mod upgrade;
     mod zookeeper;

@@ -11,7 +11,7 @@ use crate::commands::trial::{trial, unavailable};
 use crate::lease::Timeline;
 use crate::lock::Ttl;
 use crate::store::{
-    CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE,
+    CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE, phrases,
 };
 use crate::system::clock;
 use crate::system::moment::StoreTime;
@@ -236,7 +236,7 @@ fn watched_trial(
         )),
         Err(error) => findings.push(Finding::failure(
             "trial",
-            error.to_string(),
+            without_statements(&error),
             "a lease could not be acquired, renewed and released",
             advice(
                 endpoint,
@@ -247,4 +247,13 @@ fn watched_trial(
         )),
     }
     Ok(findings)
+}
+
+/// Returns an error without the statements that mend it. The finding about the schema has them.
+fn without_statements(error: &StoreError) -> String {
+    let text = error.to_string();
+    match phrases::split_off_statements(&text) {
+        Some((problem, _)) => problem.to_owned(),
+        None => text,
+    }
 }

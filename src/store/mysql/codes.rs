@@ -90,7 +90,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         4150 => Denied.with("correct the password, and unblock the account with FLUSH PRIVILEGES"),
         4501 => Denied.with("use MySQL Router's read-write port, which is 6446 by default"),
 
-        1146 => Schema.with("create them with 'dblock init'"),
+        1146 => Schema.with(phrases::CREATE_WITH_INIT),
         1054 => Schema.with(phrases::RUN_INIT),
         1064 => Schema.with("dblock needs MySQL 5.7, MariaDB 10.5 or newer"),
         1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column

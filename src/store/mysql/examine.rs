@@ -5,7 +5,7 @@ use super::doctor;
 use super::facts::{COUNTERS, Member, NEEDED, READ_ONLY, ServerFacts, Unusable, VARIABLES, Values};
 use super::schema::{self, HISTORY, LOCKS};
 use crate::store::sql::{self, SqlClient, StatementResult, Tables as _};
-use crate::store::{Finding, Result, StoreError};
+use crate::store::{Finding, Result, StoreError, phrases};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
 /// while any session sends a four-byte character.
@@ -164,6 +164,11 @@ fn privileges(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Resul
             // The schema check gives a better message.
             Err(StoreError::Schema(_) | StoreError::Transient(_)) if NEEDED.contains(&table) => {
                 continue;
+            }
+            Err(StoreError::Schema(text)) if phrases::lacks_tables(&text) => (text, None),
+            // The checks name no other column, and `dblock init` cannot add this one.
+            Err(StoreError::Schema(text)) if phrases::advises_init(&text) => {
+                ("it has no column lock_key".to_owned(), None)
             }
             Err(StoreError::Schema(text)) => (text, None),
             // On a read-only server, EXPLAIN fails for every account.

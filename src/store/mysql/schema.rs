@@ -13,6 +13,7 @@
 use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
+use crate::store::phrases::{self, RUN_INIT};
 use crate::store::sql::{
     self, Addition, Assignment, Exchange, Handle, OptionalColumn, Packet, SqlClient,
     StatementResult, statements,
@@ -68,6 +69,9 @@ fn identifier(name: &str) -> String {
 
 pub(super) const LOCKS: &str = "dblock_lock";
 pub(super) const HISTORY: &str = "dblock_history";
+
+/// `ER_BAD_FIELD_ERROR`.
+pub(super) const NO_COLUMN: &str = "1054";
 
 /// The mark that lets runs delete old history. `schema.sql` sets it in a new database.
 pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) \
@@ -210,6 +214,12 @@ impl Column {
             .unwrap_or_default()
     }
 
+    /// Returns the collation that this column of `schema.sql` needs, if `found` in `table` has another.
+    fn lost_collation(&self, found: &Column, table: &TableSchema) -> Option<&str> {
+        self.after("COLLATE ")
+            .filter(|wanted| !found.collation(table).eq_ignore_ascii_case(wanted))
+    }
+
     fn has(&self, words: &str) -> bool {
         self.capitals.contains(words)
     }
@@ -285,25 +295,92 @@ pub(super) fn has_column(shown: &StatementResult, name: &str) -> bool {
     TableSchema::from_shown(shown).is_some_and(|table| table.column(name).is_some())
 }
 
+/// Why dblock refuses the tables.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    NewerVersion(u32),
+    /// A column has another collation. The text names it.
+    Collation(String),
+    /// Any other difference from `schema.sql`.
+    Other(String),
+}
+
+impl Fault {
+    /// Returns the error with its remedy. For a wrong collation, it reads the definitions of all tables.
+    pub(super) fn explain(self, client: &mut ReconnectingClient) -> StoreError {
+        let with_comparison = |text| format!("{text}; compare with 'dblock init --print-sql'");
+        StoreError::Schema(match self {
+            Self::NewerVersion(newer) => format!(
+                "the tables have schema version {newer}, and this dblock supports versions up to \
+                 {VERSION}: install a newer dblock"
+            ),
+            Self::Collation(text) => match collation_statements(client) {
+                Ok(statements) if !statements.is_empty() => {
+                    phrases::with_statements(&text, &statements)
+                }
+                // The connection is lost, or somebody has just mended the tables.
+                Ok(_) | Err(_) => with_comparison(text),
+            },
+            Self::Other(text) => with_comparison(text),
+        })
+    }
+}
+
+/// Returns the statements that restore the collations of all tables. They are usually converted
+/// together, and then `Backup` and `backup` would also share their waiters, history and skips.
+fn collation_statements(client: &mut ReconnectingClient) -> Result<Vec<String>> {
+    let mut statements = Vec::new();
+    // The lock table comes last. If the administrator is interrupted, dblock then still refuses it,
+    // and shows the remaining statements.
+    for want in TABLES.iter().rev() {
+        if let Some(table) = show(client, &want.name)? {
+            statements.extend(restore_collations(want, &table));
+        }
+    }
+    Ok(statements)
+}
+
+/// Returns the statement that gives each column with another collation its definition of `schema.sql`.
+/// `CONVERT TO` will not do, because a table has columns in both ASCII and UTF-8.
+fn restore_collations(want: &TableSchema, table: &TableSchema) -> Option<String> {
+    let mut changes = Vec::new();
+    for column in &want.columns {
+        if let Some(found) = table.column(&column.name)
+            && column.lost_collation(found, table).is_some()
+        {
+            changes.push(format!("MODIFY {} {}", column.name, column.definition));
+        }
+    }
+
+    if changes.is_empty() {
+        return None;
+    }
+    Some(format!("ALTER TABLE {} {}", want.name, changes.join(", ")))
+}
+
 /// Judges the results of [`describe`], and returns the columns that the lock table
 /// lacks. Returns `None` if the packet failed earlier.
 pub(super) fn judge(
     exchange: &Exchange,
     Described { version, shown }: Described,
-) -> Option<Result<Missing>> {
+) -> Option<Result<Missing, Fault>> {
+    // The server's error would advise `dblock init`, which cannot add these columns.
+    if exchange.failed_at(version) == Some(NO_COLUMN) {
+        let text = "the table dblock_meta must have the columns name and value";
+        return Some(Err(Fault::Other(text.to_owned())));
+    }
+
     let version = exchange.get(version)?;
     let shown = exchange.get(shown)?;
-
-    let verdict = check_lock_table(version, shown).map_err(|fault| {
-        StoreError::Schema(format!("{fault}; compare with 'dblock init --print-sql'"))
-    });
-    Some(verdict)
+    Some(check_lock_table(version, shown))
 }
 
-fn check_lock_table(version: &StatementResult, shown: &StatementResult) -> Result<Missing, String> {
-    check_version(version.cell(0))?;
+fn check_lock_table(version: &StatementResult, shown: &StatementResult) -> Result<Missing, Fault> {
+    check_version(version)?;
 
-    let table = TableSchema::from_shown(shown).ok_or("dblock_lock is not a table")?;
+    let Some(table) = TableSchema::from_shown(shown) else {
+        return Err(Fault::Other("dblock_lock is not a table".to_owned()));
+    };
     let want = &TABLES[0];
     check_table(want, &table)?;
     Ok(missing(want, &table))
@@ -431,7 +508,7 @@ pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Missing> {
     let described = describe(&mut packet);
     let exchange = client.exchange(&packet);
     let mut found = match judge(&exchange, described) {
-        Some(verdict) => verdict?,
+        Some(verdict) => verdict.map_err(|fault| fault.explain(client))?,
         None => return Err(exchange.failure()),
     };
 
@@ -452,66 +529,70 @@ pub(super) fn check_tokens(client: &mut ReconnectingClient) -> Result<()> {
         return Ok(());
     }
 
-    Err(StoreError::Schema(
+    Err(StoreError::Schema(format!(
         "the table dblock_lock has run out of tokens, because somebody inserted a row with the \
-         largest one: delete that row if it still exists, and run 'dblock init'"
-            .to_owned(),
-    ))
+         largest one: delete that row if it still exists, and {RUN_INIT}"
+    )))
 }
 
 /// The counter value at which the table counts as out of tokens, because so few are left.
 const LAST_TOKEN: u64 = u64::MAX - 1000;
 
-fn check_version(found: Option<u32>) -> Result<(), String> {
-    match found {
+fn check_version(found: &StatementResult) -> Result<(), Fault> {
+    let unsupported = "the table dblock_meta has no schema version that this dblock supports";
+    match found.cell(0) {
         Some(VERSION) => Ok(()),
-        Some(newer) if newer > VERSION => Err(format!(
-            "the tables have schema version {newer}, and this dblock supports versions up to \
-             {VERSION}: install a newer dblock"
-        )),
-        _ => Err(
-            "the table dblock_meta has no schema version that this dblock supports: run 'dblock \
-             init'"
-                .to_owned(),
-        ),
+        Some(newer) if newer > VERSION => Err(Fault::NewerVersion(newer)),
+        // `dblock init` inserts a missing version, but overwrites none.
+        _ if found.rows.is_empty() => Err(Fault::Other(format!("{unsupported}: {RUN_INIT}"))),
+        _ => Err(Fault::Other(unsupported.to_owned())),
     }
 }
 
 /// Fails if a table does not guarantee mutual exclusion, or would refuse a lease.
-fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
+fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), Fault> {
     let engine = table.option("ENGINE=").unwrap_or_default();
     if !engine.eq_ignore_ascii_case("InnoDB") {
-        return Err(format!(
+        return Err(Fault::Other(format!(
             "the table dblock_lock uses the engine '{engine}', but locks need InnoDB"
-        ));
+        )));
     }
 
     for column in &want.columns {
         let name = &column.name;
         match table.column(name) {
             Some(found) => check_column(column, found, table)?,
-            None if column.is_nullable() => {}
-            None if column.can_be_left_out() => {
-                return Err(format!(
-                    "the table dblock_lock is from an earlier version and lacks the column {name}: \
-                     run 'dblock init'"
-                ));
+            None if column.can_be_left_out() => {}
+            None => {
+                let text = format!("the table dblock_lock has no column {name}");
+                return Err(Fault::Other(text));
             }
-            None => return Err(format!("the table dblock_lock has no column {name}")),
         }
     }
 
     if let Some(extra) = table.lacking(want).find(|column| !column.can_be_left_out()) {
-        return Err(format!(
+        return Err(Fault::Other(format!(
             "the column dblock_lock.{} does not belong to dblock and needs a default value",
             extra.name
-        ));
+        )));
     }
-    check_key(&table.keys)
+    check_key(&table.keys).map_err(Fault::Other)?;
+
+    // Last, because `dblock init` would add a dropped `slot`, but not put it into the primary key.
+    match want.lacking(table).find(|column| !column.is_nullable()) {
+        Some(Column { name, .. }) => Err(Fault::Other(format!(
+            "the table dblock_lock is from an earlier version and lacks the column {name}: {RUN_INIT}"
+        ))),
+        None => Ok(()),
+    }
 }
 
-fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), String> {
+fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), Fault> {
+    let name = &want.name;
     let shown = &found.definition;
+    let describe =
+        |must: &str| format!("the column dblock_lock.{name} is '{shown}' and must {must}");
+
     let has_other_type =
         found.kind() != want.kind() || found.has("UNSIGNED") != want.has("UNSIGNED");
 
@@ -526,10 +607,9 @@ fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<()
         && found.width().is_some_and(|found| found < width)
     {
         format!("hold {width} characters")
-    } else if let Some(collation) = want.after("COLLATE ")
-        && !found.collation(table).eq_ignore_ascii_case(collation)
-    {
-        format!("have the collation {}", collation.to_ascii_lowercase())
+    } else if let Some(collation) = want.lost_collation(found, table) {
+        let must = format!("have the collation {}", collation.to_ascii_lowercase());
+        return Err(Fault::Collation(describe(&must)));
     } else if found.is_nullable() != want.is_nullable() {
         let not = if want.is_nullable() { "" } else { "not " };
         format!("{not}allow NULL")
@@ -538,11 +618,7 @@ fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<()
     } else {
         return Ok(());
     };
-
-    let name = &want.name;
-    Err(format!(
-        "the column dblock_lock.{name} is '{shown}' and must {must}"
-    ))
+    Err(Fault::Other(describe(&must)))
 }
 
 /// The primary key must be exactly (lock_key, slot), without any other unique key:

@@ -6,7 +6,7 @@ use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::schema;
 use crate::store::quotation::quote;
 use crate::store::sql::{Columns, Result, SqlClient, Tables as _, schema_finding};
-use crate::store::{Finding, ORIGIN, Severity, phrases};
+use crate::store::{Finding, ORIGIN};
 
 const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
     substring(replace(version(), '-YB-', 'YugabyteDB'), 'CockroachDB|YugabyteDB') AS imitation, \
@@ -96,12 +96,7 @@ pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
 
     let found = schema::check(client).and_then(|()| schema::pending_upgrade(client));
     let is_usable = found.is_ok();
-    let mut tables = schema_finding(found)?;
-    // `dblock init` only adds what is missing.
-    if tables.severity == Severity::Failure && !phrases::advises_init(&tables.seen) {
-        tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
-    }
-    findings.push(tables);
+    findings.push(schema_finding(found)?);
 
     if is_usable && let Some(growth) = client.growth() {
         findings.push(growth);

@@ -216,7 +216,9 @@ pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()>
 
     let fault = table_fault(table)
         .or_else(|| column_fault(&columns.rows))
-        .or_else(|| key_fault(&keys.rows, &columns.rows));
+        .or_else(|| key_fault(&keys.rows, &columns.rows))
+        // Last, because `dblock init` would add a dropped `slot`, but not the keys that went with it.
+        .or_else(|| addable_column_fault(&columns.rows));
     match fault {
         Some(fault) => Err(StoreError::Schema(format!(
             "{fault}; compare with 'dblock init --print-sql'"
@@ -256,11 +258,20 @@ fn wanted_column_fault(want: &Column, found: &[TextRow]) -> Option<String> {
     let name = want.name;
     match found.iter().find(|row| row.get("attname") == Some(name)) {
         Some(found) => want.fault(found),
-        None if want.can_be_added() => Some(format!(
-            "the table {LOCKS} lacks the column {name}: {RUN_INIT}"
-        )),
+        None if want.can_be_added() => None,
         None => Some(format!("the table {LOCKS} has no column {name}")),
     }
+}
+
+/// Reports a missing column that `dblock init` can add.
+fn addable_column_fault(found: &[TextRow]) -> Option<String> {
+    let name = Column::all()
+        .filter(|column| column.table == "lock" && column.can_be_added())
+        .map(|column| column.name)
+        .find(|&name| found.iter().all(|row| row.get("attname") != Some(name)))?;
+    Some(format!(
+        "the table {LOCKS} lacks the column {name}: {RUN_INIT}"
+    ))
 }
 
 /// Reports a column that is not dblock's, if an INSERT cannot leave it out.

@@ -10,6 +10,9 @@ const CHECK: &str = "schema";
 pub(crate) const IF_NOT_ALLOWED_TO_CREATE: &str = "if this account may not create tables, ask an \
     administrator\nto run the statements of 'dblock init --print-sql'";
 
+/// The advice for tables that somebody has changed: `dblock init` only adds what is missing.
+pub(crate) const ASK_TO_CORRECT: &str = "ask an administrator to correct this";
+
 /// A column, table or index that is missing.
 #[derive(Debug)]
 pub(crate) struct Addition {
@@ -86,14 +89,20 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
 
 /// Returns the finding for the text of a [`StoreError::Schema`].
 fn unfit_tables(text: &str) -> Finding {
+    let why = "dblock refuses all locks, because they might not exclude";
+    if let Some((problem, remedy)) = phrases::split_off_statements(text) {
+        return Finding::failure(CHECK, problem, why, remedy);
+    }
+    if !phrases::advises_init(text) {
+        return Finding::failure(CHECK, text, why, ASK_TO_CORRECT);
+    }
+
     let init = "run 'dblock init' with an account that may create and alter tables";
     let remedy = if phrases::lacks_tables(text) {
         format!("{init}\n{IF_NOT_ALLOWED_TO_CREATE}")
     } else {
         init.to_owned()
     };
-
-    let why = "dblock refuses all locks, because they might not exclude";
     Finding::failure(CHECK, text, why, remedy)
 }
 

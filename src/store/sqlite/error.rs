@@ -49,9 +49,14 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
     let file = path.display();
     let text = error.to_string();
     if let Some(missing) = missing_object(&text) {
-        return StoreError::Schema(format!(
-            "the lock file {file} has no {missing}; 'dblock init' creates missing tables"
-        ));
+        // Somebody's trigger may name a table or a function that `dblock init` does not know.
+        let is_own = missing.contains("dblock_") || missing.starts_with("column ");
+        let advice = if is_own {
+            "; 'dblock init' creates missing tables"
+        } else {
+            ""
+        };
+        return StoreError::Schema(format!("the lock file {file} has no {missing}{advice}"));
     }
 
     match error.sqlite_error_code() {

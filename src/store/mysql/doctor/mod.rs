@@ -293,9 +293,18 @@ fn rights(facts: &ServerFacts) -> Finding {
 }
 
 fn remedy_for(tables: &[Unusable]) -> String {
+    let is_missing = |table: &Unusable| phrases::lacks_tables(&table.why);
+    let is_any_missing = tables.iter().any(is_missing);
+    let is_any_changed = tables
+        .iter()
+        .any(|table| table.grant.is_none() && !is_missing(table));
+
     let mut lines = Vec::new();
-    if tables.iter().any(|table| table.grant.is_none()) {
+    if is_any_missing {
         lines.push("run 'dblock init'");
+    }
+    if is_any_changed {
+        lines.push(sql::ASK_TO_CORRECT);
     }
 
     let grants: Vec<&str> = tables
@@ -307,7 +316,7 @@ fn remedy_for(tables: &[Unusable]) -> String {
         lines.extend(grants);
     }
 
-    if tables.iter().any(|table| phrases::lacks_tables(&table.why)) {
+    if is_any_missing {
         lines.push(sql::IF_NOT_ALLOWED_TO_CREATE);
     }
     lines.join("\n")

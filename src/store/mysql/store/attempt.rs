@@ -127,17 +127,17 @@ impl MysqlStore {
         // server's error.
         let has_begun = exchange.get(handles.begin).is_some();
         if let Some(described) = handles.described
-            && let Some(missing) = schema::judge(&exchange, described)
+            && let Some(verdict) = schema::judge(&exchange, described)
         {
-            if missing.is_err() && has_begun {
+            if verdict.is_err() && has_begun {
                 // Delete by owner alone, because the table's keys are unreliable. The schema error
                 // is returned even if this fails.
                 let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
                 self.client.ask(SQL.delete_locks(&own)).ok();
             }
-            let is_complete = missing?.is_empty();
+            let missing = verdict.map_err(|fault| fault.explain(&mut self.client))?;
             self.checked = Checked::Locks;
-            if !is_complete {
+            if !missing.is_empty() {
                 let lacks_columns = self.look_for_missing_columns();
                 if lacks_columns && exchange.failed_at(handles.insert).is_some() {
                     return self.acquire_lease(request);

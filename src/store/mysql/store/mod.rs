@@ -10,7 +10,7 @@ use super::database::Database;
 use super::group::GroupNeed;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
-use super::schema::{self, Missing};
+use super::schema::{self, Missing, NO_COLUMN};
 use super::sql::{BEGIN, COMMIT, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
@@ -27,9 +27,6 @@ use crate::store::{
     Revive, SWEEP, StoreError, Swept, Waited,
 };
 use crate::system::clock::Tick;
-
-/// The error number of ER_BAD_FIELD_ERROR.
-const NO_COLUMN: &str = "1054";
 
 #[derive(Debug)]
 pub(super) struct MysqlStore {
