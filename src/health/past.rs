@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::lock::{Entry, Grant, Kind};
 use crate::records::RunDetails;
 use crate::store::RunContext;
-use crate::system::moment::StoreTime;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// Number of runs by which a key is judged.
 pub(crate) const RUNS: u32 = 20;
@@ -41,8 +41,8 @@ pub(crate) struct Past {
     /// The working directory of the last run, if it was recorded.
     pub directory: Option<String>,
     pub details: RunDetails,
-    /// Whether the last run is known to have had a due time.
-    pub was_scheduled: bool,
+    /// The last run's due time, if it is known to have had one.
+    pub due: Option<HostTime>,
     /// The entry of `dblock resolve`, if no run has ended since.
     pub resolution: Option<Box<Entry>>,
     pub success: Option<Success>,
@@ -101,7 +101,7 @@ impl Past {
             options: Vec::new(),
             zone: None,
         },
-        was_scheduled: false,
+        due: None,
         resolution: None,
         success: None,
         usual: None,
@@ -181,7 +181,7 @@ impl Past {
             details: context
                 .map(|context| context.details.clone())
                 .unwrap_or_default(),
-            was_scheduled: context.is_some_and(|context| context.due.is_some()),
+            due: context.and_then(due_time),
             resolution: resolution.cloned().map(Box::new),
             success: successes.last().and_then(Success::of),
             usual: median_length(successes.iter().filter(|run| !was_stopped(run, contexts))),
@@ -253,4 +253,9 @@ fn old_host(entries: &[Entry]) -> Option<String> {
         }
     }
     None
+}
+
+fn due_time(context: &RunContext) -> Option<HostTime> {
+    let due: jiff::Timestamp = context.due.as_ref()?.parse().ok()?;
+    Some(HostTime::from_unix_millis(due.as_millisecond()))
 }

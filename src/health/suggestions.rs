@@ -98,8 +98,12 @@ fn run_line(facts: Facts<'_>, who: &Claimant, may_start_twice: bool) -> Option<S
     }
 
     // The last run may have been another job that only shares the lock.
-    let schedule = match facts.schedule {
-        Some(state) if facts.past.was_scheduled => {
+    let schedule = match (facts.schedule, facts.past.due) {
+        (Some(state), Some(due)) => {
+            // The command would have the stored times, and so make up for another due time.
+            if last.failed() && state.job.kept_other_times_than(due, last.end_time()?) {
+                return None;
+            }
             Some((state.job.every(), state.job.records.grace()))
         }
         _ => None,

@@ -9,6 +9,7 @@ use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released};
 use crate::records::{JobEndCause, JobRecords, Resolution, ScheduleRow};
+use crate::system::moment::{HostTime, StoreTime};
 
 /// How long after a declaration a host may still have the old crontab.
 const DEPLOYMENT: Duration = HOUR;
@@ -24,14 +25,21 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, start: &ScheduledStart, n
     }
 
     let row = ScheduleRow::after_run(rows, entry, now);
-    let (coverage, gap) = state.coverage_after(entry, start, stored.token());
+    let (mut coverage, gap) = state.coverage_after(entry, start, stored.token());
     state.job.finish_run(entry, start);
     if let Some(gap) = gap {
         state.job.records.add_gap(gap);
     }
 
     let job = state.job;
-    if job.keeps_declared_times(entry, start, &row, rows, now) {
+    let success = row.token();
+    if job.was_edited_during(entry) {
+        job.records.write(row, rows, now);
+    } else if let Some(followed) = job.if_straggler_were_followed(entry, start, &row, rows, now) {
+        // If the deployment was aborted, the run's line stays in force, and may miss due times.
+        if !start.trigger.is_manual() {
+            followed.add_line_to_replaced(&mut coverage, &job, success);
+        }
         job.records.write(row, rows, now);
     } else {
         job.write_with_times_of(start, row, rows, now);
@@ -162,53 +170,64 @@ impl ScheduledJob {
         has_same_times && self.records.grace() == start.policy.grace
     }
 
-    /// Returns whether the times and the grace that a declaration has edited outlast the end of a run.
+    /// Returns whether the job's times or grace have changed since `run` started.
+    fn was_edited_during(&self, run: &Entry) -> bool {
+        self.records.edited_at() > Some(self.start_of(run))
+    }
+
+    fn start_of(&self, run: &Entry) -> StoreTime {
+        self.now - run.held - run.waited.unwrap_or_default()
+    }
+
+    /// If a run is to leave the declared times and grace, returns the state that its own would give.
     ///
-    /// A run that was in progress at the edit cannot know better. A later one may come from a host
-    /// that the deployment has not reached yet, or from a command that was copied before it. But the
-    /// deployment may also have been aborted. So such a run is ignored only if that pages nobody
-    /// sooner:
+    /// A run after a declaration may come from a host that the deployment has not reached yet, or
+    /// from a command that was copied before it. But the deployment may also have been aborted. So
+    /// such a run is ignored only if that pages nobody sooner:
     ///
     /// | declared | the run | next due by each | stored |
     /// |---|---|---|---|
     /// | 03:00, at 09:57 | hourly, at 10:00 | 03:00 and 11:00 | 03:00 |
     /// | 04:00, at 01:30 | 02:00, at 02:00 | 04:00 today and 02:00 tomorrow | 02:00 |
-    fn keeps_declared_times(
+    fn if_straggler_were_followed(
         &self,
         run: &Entry,
         start: &ScheduledStart,
         row: &ScheduleRow,
         rows: &Rows,
         now: Now,
-    ) -> bool {
-        let Some(edited_at) = self.records.edited_at() else {
-            return false;
-        };
-        let started = self.now - run.held - run.waited.unwrap_or_default();
-        if started < edited_at {
-            return true;
-        }
-
-        let may_be_outdated = started <= edited_at + DEPLOYMENT || start.trigger.is_manual();
+    ) -> Option<ScheduleState> {
+        let is_soon_after_edit = self.start_of(run) <= self.records.edited_at()? + DEPLOYMENT;
+        let may_be_outdated = is_soon_after_edit || start.trigger.is_manual();
         if !may_be_outdated || self.has_times_of(start, row) {
-            return false;
+            return None;
         }
 
         let (mut kept, mut followed) = (rows.clone(), rows.clone());
         self.records.clone().write(row.clone(), &mut kept, now);
         self.clone()
             .write_with_times_of(start, row.clone(), &mut followed, now);
-        match (
-            ScheduleState::of(&kept, now),
-            ScheduleState::of(&followed, now),
-        ) {
-            (Some(kept), Some(followed)) => kept.job.is_expected_no_sooner_than(&followed.job),
-            _ => false,
-        }
+
+        let kept = ScheduleState::of(&kept, now)?;
+        ScheduleState::of(&followed, now)
+            .filter(|followed| kept.job.is_expected_no_sooner_than(&followed.job))
     }
 
-    /// Returns whether the job is neither due nor overdue sooner than by the `other` records.
+    /// Returns whether a run with this due time, which ended at `end`, has left other times in place
+    /// that a declaration had stored.
+    pub(crate) fn kept_other_times_than(&self, due: HostTime, end: StoreTime) -> bool {
+        let was_edited = self.records.edited_at().is_some_and(|edit| edit <= end);
+        let calendar = self.calendar.as_ref();
+        was_edited && calendar.is_some_and(|calendar| calendar.last(due) != due)
+    }
+
+    /// Returns whether the job is neither due, overdue nor failing sooner than by the `other` records.
     fn is_expected_no_sooner_than(&self, other: &Self) -> bool {
+        let has_failed = self.failed_at().is_some();
+        if has_failed && other.may_recover_within_grace() && !self.may_recover_within_grace() {
+            return false;
+        }
+
         let (due, other_due) = (
             self.first_open_in_current_schedule(),
             other.first_open_in_current_schedule(),

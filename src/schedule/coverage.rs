@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::decision::calendar::Calendar;
 use super::decision::due::{DAY, Every, MINUTE, ScheduledStart};
+use super::decision::job::ScheduledJob;
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, Token};
@@ -74,6 +75,35 @@ impl ScheduleState {
         }
     }
 
+    /// Tracks this state's line as a replaced one, because the store keeps the times of `declared`.
+    pub(super) fn add_line_to_replaced(
+        &self,
+        coverage: &mut Coverage,
+        declared: &ScheduledJob,
+        last_success: Token,
+    ) {
+        let Some(calendar) = &self.job.calendar else {
+            return;
+        };
+        let mut lines = coverage.replaced_lines().to_vec();
+        let is_declared =
+            declared.calendar.as_ref().map(Calendar::fields) == Some(calendar.fields());
+        if is_declared || lines.iter().any(|line| line.has_fields_of(calendar)) {
+            return;
+        }
+
+        lines.push(self.replaced_line(calendar));
+        coverage.set_replaced_lines(lines, last_success);
+    }
+
+    fn replaced_line(&self, calendar: &Calendar) -> ReplacedLine {
+        let next = self
+            .job
+            .first_open_in_current_schedule()
+            .taken_as_host_time();
+        ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next)
+    }
+
     /// Moves the start of an interval job back to the latest time that the store's clock allows. The
     /// host's clock is unchecked for intervals, and a fast clock would invent a gap. The store gives only
     /// an upper bound, because the report of the run's end may have been delayed.
@@ -96,19 +126,14 @@ impl ScheduleState {
             return None;
         }
 
-        let next = self
-            .job
-            .first_open_in_current_schedule()
-            .taken_as_host_time();
-        let mut line =
-            ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next);
+        let mut line = self.replaced_line(calendar);
         line.alternates = known.iter().any(|other| {
             other.is_line_of(start) && start.previous.taken_as_store_time() <= other.since
         });
 
         // A line that was only declared may count from a due time that the last success has covered.
         let records = self.job.records.due_times();
-        let was_started = records.iter().any(|record| record.stamp.at == next);
+        let was_started = records.iter().any(|record| record.stamp.at == line.next);
         if !was_started && let Some(success) = self.job.last_success_before(start) {
             line.follow_until(success, |_| true);
         }

@@ -187,6 +187,13 @@ fn false_pages(
 
     let end = next + 2 * DAY;
     let pages = job.follow(in_force, next, end);
+    if pages.is_empty() {
+        assert_eq!(
+            job.key.state(end).missed(),
+            None,
+            "{straggler:?}, {rollback:?}"
+        );
+    }
     assert!(job.key.state(end + PAGED_WITHIN).job.is_overdue());
     pages
 }
@@ -295,6 +302,31 @@ fn a_straggler_that_fails_is_a_failed_run_of_the_job() {
     let state = job.key.state(10 * HOUR + 1);
     assert_eq!(state.job.failed_at(), Some(at(10 * HOUR)));
     assert_eq!(state.job.first_open_due_time(), at(DAY + 3 * HOUR));
+}
+
+#[test]
+fn a_failure_that_its_own_grace_allows_for_is_not_judged_by_the_declared_times() {
+    let grace = Some(Duration::from_secs(2 * 3600));
+    let mut job = Job::default();
+    job.declare_with_grace(HOURLY, grace, 9 * HOUR + 30);
+    job.declare_with_grace(AT_THREE, grace, 9 * HOUR + 57);
+
+    let mut straggler = fixtures::hourly(10 * HOUR);
+    straggler.policy.grace = grace;
+    job.run(&straggler, 3, 10 * HOUR);
+    assert!(job.key.state(10 * HOUR + 5).job.may_recover_within_grace());
+}
+
+#[test]
+fn runs_that_are_lost_after_an_aborted_canary_are_reported_by_the_next_one() {
+    let mut job = Job::default();
+    job.run_by_cron(HOURLY, 9 * HOUR);
+    job.declare(AT_THREE, 9 * HOUR + 40);
+    job.run_by_cron(HOURLY, 10 * HOUR);
+
+    job.run_by_cron(HOURLY, 15 * HOUR);
+    let gap = job.key.state(15 * HOUR).missed().expect("a gap");
+    assert_eq!((gap.first, gap.count), (at(11 * HOUR), 4));
 }
 
 #[test]

@@ -178,7 +178,9 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
                 entry.held = seconds(if run == "long" { 15_000 } else { 3000 });
                 entry.grant.token = Token(if run == "frozen" { 0 } else { token });
                 let context = contexts.entry(entry.grant.clone()).or_default();
-                context.due = every.as_ref().map(|_| "a time".to_owned());
+                context.due = every
+                    .as_ref()
+                    .map(|_| "1970-01-01T02:00:00+00:00".to_owned());
                 context.details.stopped_by =
                     matches!(run, "stopped" | "restarted").then(|| "SIGTERM".to_owned());
                 entry.ended_at = Some(ago(age));

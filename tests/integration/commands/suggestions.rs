@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use crate::support::dblock::{Dblock, Output};
+use crate::support::faketime::FalseClock;
 use crate::support::store::TestStore;
 use crate::support::{sample, wait};
 
@@ -249,4 +250,29 @@ fn no_command_is_suggested_that_would_run_an_old_release_again() {
         );
         assert!(!card.text().contains("dblock run"), "{card:?}");
     }
+}
+
+#[test]
+fn no_command_is_suggested_that_would_make_up_for_another_due_time() {
+    const TEN_TO_TWO: i64 = 22_000 * 86_400 + 110 * 60;
+    let store = TestStore::embedded();
+    let clock = FalseClock::new();
+    let call_at = |minutes: i64, script: &str| {
+        clock.set_to(TEN_TO_TWO + minutes * 60);
+        let shell = store.shell(script).env("TZ", "UTC");
+        clock.on_the_host_of(shell).run()
+    };
+
+    let declare = |times: &str| {
+        format!(
+            "echo '{times} dblock run -k k --every \"{times}\" -- false' | dblock crontab --declare"
+        )
+    };
+    call_at(0, &declare("0 2 * * *")).code(0);
+    call_at(1, &declare("0 5 * * *")).code(0);
+    call_at(10, "dblock run -k k --every '0 2 * * *' -- false").code(1);
+
+    let card = call_at(40, "dblock status k");
+    assert!(card.text().contains("'0 5 * * *'"), "{card:?}");
+    assert!(card.text().contains("crontab line by hand"), "{card:?}");
 }
