@@ -273,10 +273,13 @@ fn slow_laravel_and_magento() {
     let Some(site) = Site::new() else { return };
     site.configure();
     // Each start leaves a task behind that outlasts the minute, and must not keep the key.
-    // Both frameworks print their errors on standard output, and without --quiet a line each minute.
-    let scheduler = FAILING_JOB.replace(" >&2", "").replace(
-        "exit 3",
-        "[ \"$2\" = --quiet ] || echo 'nothing is due'; sleep 100 >/dev/null 2>&1 &",
+    // Both frameworks print their errors on standard output. This one fails only at its first start.
+    let scheduler = FAILING_JOB.replace(
+        "echo 'no warehouse' >&2\nexit 3",
+        "sleep 100 >/dev/null 2>&1 &
+         [ \"$(grep -c \"${0##*/}\" /run/shared/runs)\" = 1 ] || exec echo 'nothing is due'
+         echo \"no warehouse for ${0##*/}\"
+         exit 1",
     );
     site.write("/usr/bin/php", "#!/bin/sh\nexec \"$@\"\n");
     site.write("/srv/app/artisan", &scheduler);
@@ -290,7 +293,7 @@ fn slow_laravel_and_magento() {
     site.run("root", "cron");
 
     for scheduler in ["artisan", "magento"] {
-        site.assert_runs_once_and_reports(scheduler, "no warehouse");
+        site.assert_runs_once_and_reports(scheduler, &format!("no warehouse for {scheduler}"));
     }
     assert!(!site.read("mail").contains("nothing is due"));
     site.assert_both_crons_ran();

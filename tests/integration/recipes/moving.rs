@@ -51,7 +51,7 @@ fn move_with_clients_of(make: Make, old: TestStore<'static>, new: &TestStore<'_>
             "mysql --host db2 --user root -p ops",
             &format!("{} {}", client(make, "mysql", to.server()), to.name()),
         )
-        .replace(" ops >", &format!(" {} >", from.name()))
+        .replace(" ops dblock_", &format!(" {} dblock_", from.name()))
         .replace("USER jobs", &format!("USER {}", from.user()));
     move_store(old, &new.url(), &copy);
 }
@@ -64,6 +64,9 @@ fn trims_history(store: &TestStore<'_>) -> bool {
 #[test]
 fn no_job_runs_twice_in_a_move_to_another_mariadb() {
     let [old, new] = [(); 2].map(|()| TestStore::on(Server::alone()));
+    // A migration tool keeps a table of its own, which the new database need not have.
+    old.query("CREATE TABLE alembic_version (version INT PRIMARY KEY)");
+
     move_with_clients_of(Make::Mariadb, old, &new);
     assert!(trims_history(&new));
 }
