@@ -26,6 +26,7 @@
 
 mod support;
 
+mod advice;
 mod client;
 mod compat;
 mod crontab_keys;
