@@ -170,7 +170,7 @@ const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("3F000 42P01", "", Meaning::Missing, phrases::RUN_INIT),
     ("40", "", Meaning::Again, "try again"),
     ("42501", "row-level", Meaning::Unfit, "disable row-level security on them"),
-    ("42501", "", Meaning::Denied, "have an administrator run what 'dblock init --print-sql' prints"),
+    ("42501", "", Meaning::Denied, "check the URL, or have an administrator run what 'dblock init --print-sql' prints"),
     ("42703", "", Meaning::Unfit, phrases::RUN_INIT_TO_UPGRADE),
     ("53100", "", Meaning::Again, "free some space on the server's disk"),
     ("53300", "", Meaning::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
