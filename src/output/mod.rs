@@ -2,6 +2,7 @@
 //! for durations, times and holders that all commands share.
 
 mod console;
+pub(crate) mod end_reasons;
 mod error_message;
 mod job_notes;
 mod json_text;
@@ -19,7 +20,7 @@ pub(crate) use console::{
 pub(crate) use error_message::ErrorMessage;
 pub(crate) use json_text::{JsonArray, json, json_line};
 pub(crate) use screen::Screen;
-pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped, why_ended};
+pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped};
 pub(crate) use store_options::{store_options, suggest_with};
 pub(crate) use suggester::{RunLine, Suggester, duration_word, on_key};
 pub(crate) use text::{after, exactly, now_in_rfc3339, plain, rough};

@@ -1,13 +1,11 @@
-//! The phrases that all commands share: who holds a key, who is next, why a run ended.
+//! The phrases that all commands share: who holds a key, who is next, why a job did not run.
 
 use std::time::Duration;
 
 use super::suggester::on_key;
 use super::text::{after, moment_in_zone, plain, rough};
-use crate::job::outcome::Outcome;
-use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
-use crate::masking::{shown_command, without_passwords};
+use crate::masking::shown_command;
 use crate::records::journal::Missed;
 use crate::records::repeats::Restart;
 use crate::records::{Mark, MarkKind};
@@ -15,38 +13,6 @@ use crate::schedule::{Every, MISSED_MAX, ScheduleState, ScheduledStart, SkipReas
 use crate::store::{Place, StoreError};
 use crate::system::clock;
 use crate::system::moment::HostTime;
-use crate::system::processes::Ended;
-
-/// Explains an outcome that the exit status alone does not.
-pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
-    Some(match outcome {
-        Outcome::Ended(_) | Outcome::Interrupted(_) => return None,
-        Outcome::Lost(Loss::Revoked(revocation), ended) => {
-            format!("\"{key}\" was {revocation}; the job {}", how_stopped(ended))
-        }
-        Outcome::Lost(loss, ended) => {
-            format!("\"{key}\" was lost: {loss}; the job {}", how_stopped(ended))
-        }
-        Outcome::Timeout(ended) => format!(
-            "the job under \"{key}\" took longer than {} and was stopped: {ended}",
-            humantime::format_duration(timeout)
-        ),
-        // The text names the program. If the user has quoted the whole command line, that name may
-        // contain a password.
-        Outcome::NotStarted(fault) => without_passwords(&fault.text),
-        Outcome::Unseen => format!("the job under \"{key}\" ended, but its exit status is unknown"),
-        Outcome::Unproven(why) => {
-            format!("the lease on \"{key}\" could not be confirmed, no job was started: {why}")
-        }
-    })
-}
-
-fn how_stopped(ended: &Option<Ended>) -> String {
-    match ended {
-        Some(ended) => format!("was stopped: {ended}"),
-        None => "could not be killed completely".to_owned(),
-    }
-}
 
 /// Explains why this host does not run a scheduled job.
 pub(crate) fn skipped(

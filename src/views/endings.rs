@@ -2,6 +2,7 @@
 
 use crate::lock::{Ending, Entry};
 use crate::masking::without_passwords;
+use crate::output::end_reasons;
 use crate::records::RunDetails;
 use crate::system::signals;
 
@@ -33,15 +34,10 @@ pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
     })
 }
 
-/// Returns why a lease ended, without the key, which is shown next to it. The reasons are stored
-/// sentences of all versions, so these phrases are part of their format.
+/// Returns why a lease ended, without the key, which is shown next to it.
 pub(super) fn reason(entry: &Entry) -> Option<String> {
-    let key = format!("\"{}\"", entry.grant.key);
-    let text = whole_reason(entry)?
-        .replace(&format!(" under {key}"), "")
-        .replace(&format!(" on {key}"), "");
-    let bare = text.strip_prefix(&format!("{key} was "));
-    Some(bare.unwrap_or(&text).to_owned())
+    let whole = whole_reason(entry)?;
+    Some(end_reasons::without_key(&whole, &entry.grant.key))
 }
 
 /// Says that somebody has stopped a run, which its ending does not show.

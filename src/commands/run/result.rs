@@ -8,7 +8,7 @@ use crate::exit::{Exit, Status};
 use crate::job::outcome::{Outcome, Unstarted};
 use crate::job::supervisor::Supervisor;
 use crate::lock::{Claimant, Ending, Entry, Grant, Kind, fit};
-use crate::output::{Console, ErrorMessage};
+use crate::output::{Console, ErrorMessage, end_reasons};
 use crate::records::Condition;
 use crate::schedule::{JobEndCause, ScheduledStart};
 use crate::store::RunContext;
@@ -56,13 +56,10 @@ impl RunResult {
         };
 
         if result.succeeded && machine.was_cut_short() {
-            let key = &spec.claim.key;
             result.ending = Ending::Interrupted;
             result.succeeded = false;
             result.end_cause = JobEndCause::Interrupted;
-            result.reason = Some(format!(
-                "the job under \"{key}\" was told to stop, so it does not count as done"
-            ));
+            result.reason = Some(end_reasons::cut_short(&spec.claim.key));
         }
         result
     }

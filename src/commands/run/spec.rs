@@ -77,7 +77,7 @@ impl RunSpec {
     /// Returns what the exit status alone does not explain about an outcome.
     pub(super) fn why_ended(&self, outcome: &Outcome) -> Option<String> {
         let timeout = self.plan.timeout.unwrap_or_default();
-        let why = output::why_ended(&self.claim.key, timeout, outcome)?;
+        let why = output::end_reasons::why_ended(&self.claim.key, timeout, outcome)?;
 
         let is_not_found =
             matches!(outcome, Outcome::NotStarted(fault) if fault.kind == Unstarted::NotFound);

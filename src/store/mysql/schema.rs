@@ -263,7 +263,7 @@ impl Missing {
         }
         let names = self.0.join(", ");
         Some(format!(
-            "the tables are from an earlier version and lack {names}: run 'dblock init'"
+            "the tables are from an earlier version and lack {names}: {RUN_INIT}"
         ))
     }
 }

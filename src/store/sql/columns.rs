@@ -10,6 +10,7 @@ use crate::lock::{
     Skips, Token, Waiter,
 };
 use crate::store::error::{Result, StoreError};
+use crate::store::phrases::RUN_INIT;
 
 /// The value of a column. A text protocol sends numbers as text, too.
 pub(crate) enum Datum<'a> {
@@ -28,7 +29,7 @@ pub(crate) trait Columns {
     fn invalid(&self, name: &str) -> StoreError {
         StoreError::Schema(match self.datum(name) {
             Some(_) => format!("a row has an invalid value in the column {name}"),
-            None => format!("a row has no column {name}: run 'dblock init'"),
+            None => format!("a row has no column {name}: {RUN_INIT}"),
         })
     }
 }

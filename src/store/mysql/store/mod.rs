@@ -18,6 +18,7 @@ use crate::lock::{
     SCHEDULE_SLOT, Ttl, Waiter,
 };
 use crate::store::parts::{Admin, Link, Locks, Waiters};
+use crate::store::phrases::RUN_INIT;
 use crate::store::sql::{
     self, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, StatementResult,
     Tables, holders, read_row,
@@ -406,8 +407,8 @@ impl SqlStore for MysqlStore {
 
         if exchange.failed_at(update) == Some(NO_COLUMN) {
             let why =
-                "the tables lack dblock_history.output: run 'dblock init' as an administrator";
-            return Err(StoreError::Schema(why.to_owned()));
+                format!("the tables lack dblock_history.output: {RUN_INIT} as an administrator");
+            return Err(StoreError::Schema(why));
         }
         exchange.answer(update).map(drop)
     }

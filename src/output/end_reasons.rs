@@ -1,0 +1,80 @@
+//! The sentences that say why a run has ended. Pure.
+//!
+//! The history stores them, and every version takes the key out again when it shows them. So the
+//! words around the key are part of the stored format.
+
+use std::time::Duration;
+
+use crate::job::outcome::Outcome;
+use crate::lease::Loss;
+use crate::lock::Key;
+use crate::masking::without_passwords;
+use crate::system::processes::Ended;
+
+/// Explains an outcome that the exit status alone does not.
+pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
+    Some(match outcome {
+        Outcome::Ended(_) | Outcome::Interrupted(_) => return None,
+        Outcome::Lost(Loss::Revoked(revocation), ended) => {
+            format!("\"{key}\" was {revocation}; the job {}", how_stopped(ended))
+        }
+        Outcome::Lost(loss, ended) => {
+            format!("\"{key}\" was lost: {loss}; the job {}", how_stopped(ended))
+        }
+        Outcome::Timeout(ended) => format!(
+            "the job under \"{key}\" took longer than {} and was stopped: {ended}",
+            humantime::format_duration(timeout)
+        ),
+        // The text names the program. If the user has quoted the whole command line, that name may
+        // contain a password.
+        Outcome::NotStarted(fault) => without_passwords(&fault.text),
+        Outcome::Unseen => format!("the job under \"{key}\" ended, but its exit status is unknown"),
+        Outcome::Unproven(why) => {
+            format!("the lease on \"{key}\" could not be confirmed, no job was started: {why}")
+        }
+    })
+}
+
+fn how_stopped(ended: &Option<Ended>) -> String {
+    match ended {
+        Some(ended) => format!("was stopped: {ended}"),
+        None => "could not be killed completely".to_owned(),
+    }
+}
+
+/// Explains why a job that has exited with 0 is no success.
+pub(crate) fn cut_short(key: &Key) -> String {
+    format!("the job under \"{key}\" was told to stop, so it does not count as done")
+}
+
+/// Returns a stored reason for a place that shows the key next to it.
+pub(crate) fn without_key(reason: &str, key: &Key) -> String {
+    let text = reason
+        .replace(&format!(" under \"{key}\""), "")
+        .replace(&format!(" on \"{key}\""), "");
+    let bare = text.strip_prefix(&format!("\"{key}\" was "));
+    bare.unwrap_or(&text).to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_key_can_be_taken_out_of_each_form_of_reason() {
+        let key = Key::from_store("report".to_owned());
+        let of = |outcome| why_ended(&key, Duration::from_secs(60), &outcome).expect("a reason");
+
+        for (reason, beginning) in [
+            (of(Outcome::Lost(Loss::Late(None), None)), "lost: "),
+            (of(Outcome::Timeout(Ended::Exited(1))), "the job took "),
+            (of(Outcome::Unseen), "the job ended, "),
+            (of(Outcome::Unproven(String::new())), "the lease could not "),
+            (cut_short(&key), "the job was told to stop, "),
+        ] {
+            assert!(reason.contains("\"report\""), "{reason}");
+            let shown = without_key(&reason, &key);
+            assert!(shown.starts_with(beginning), "{shown}");
+        }
+    }
+}
