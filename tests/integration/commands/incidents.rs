@@ -176,6 +176,23 @@ fn an_outage_pages_unless_every_job_in_use_was_blocked_with_an_end() {
 }
 
 #[test]
+fn the_end_of_an_outage_promises_no_message_for_runs_that_the_grace_allows_to_lose() {
+    if !may_name_hosts() {
+        return;
+    }
+
+    let site = Site::new();
+    let line = format!("{QUARTERLY} --grace 1h");
+    site.run("01-04 01:00", &line);
+    site.outage("01-04 01:01", "01-04 01:05");
+    let end = site.only("01-04 01:40", "store-up info");
+    assert_says(&end.summary, &["that --grace does not allow for"], &[]);
+
+    site.run("01-04 01:45", &line);
+    assert_eq!(site.kinds("01-04 01:50"), NOTHING);
+}
+
+#[test]
 fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_reported_once() {
     if !may_name_hosts() {
         return;

@@ -257,7 +257,8 @@ fn slow_whenever() {
     };
     site.configure();
 
-    deploy(schedule);
+    deploy(&schedule.replace("'5m'", "'20s'"));
+    site.run("deploy", "crontab -l | grep -e '--ttl 20s '");
     assert_eq!(site.expected_keys(), ["report"]);
 
     site.run("root", "cron");

@@ -146,7 +146,8 @@ fn timing_waiters_are_woken_in_the_order_of_their_arrival() {
 fn a_full_server_grants_nothing() {
     let server = Etcd::start(&["--quota-backend-bytes", "1"]);
     let run = run(&server.url(), &["--connect-timeout", "1s"]);
-    run.job("echo one").run().code(69).one_line(&["is full"]);
+    let refused = run.job("echo one").run().code(69);
+    refused.one_line(&["is full", "--auto-compaction-retention"]);
 }
 
 #[test]
