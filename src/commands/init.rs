@@ -17,7 +17,7 @@ const RETRY: Duration = Duration::from_millis(500);
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
-        output::print(&schema(&mut session.without_password())?)?;
+        output::print(&schema(session)?)?;
         return Ok(Exit::SUCCESS);
     }
 
@@ -97,7 +97,13 @@ fn report(session: &mut Session, state: Initialized) -> Result<(), ConfigError> 
 }
 
 /// Returns the configured store's schema. If that store has no tables, falls back to any store with tables.
-fn schema(session: &mut Session) -> Result<String, ConfigError> {
+fn schema(mut session: Session) -> Result<String, ConfigError> {
+    // An administrator may not be allowed to read the jobs' password. It is left out only then, because
+    // without it dblock turns to ~/.pgpass and the like, and would warn of files that no job uses.
+    if session.settings_if_any().is_err() {
+        session = session.without_password();
+    }
+
     let settings = session.settings_if_any()?;
     if let Some(schema) = settings.and_then(|settings| settings.endpoint.schema()) {
         return Ok(schema);

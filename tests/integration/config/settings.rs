@@ -602,3 +602,17 @@ fn printing_the_statements_needs_no_password() {
         );
     }
 }
+
+#[test]
+fn printing_the_statements_does_not_warn_of_an_unused_password_file() {
+    let home = crate::support::cleanup::directory();
+    let unused = home.path().join(".pgpass");
+    fs::write(&unused, "*:*:*:*:other\n").expect("a file");
+    fs::set_permissions(&unused, fs::Permissions::from_mode(0o644)).expect("a mode");
+
+    let call = Dblock::unconfigured()
+        .env("HOME", home.path())
+        .env("DBLOCK_URL", "postgres://jobs@127.0.0.1:1/ops")
+        .env("DBLOCK_PASSWORD", PASSWORD);
+    call.args(["init", "--print-sql"]).run().code(0).quiet();
+}
