@@ -1,5 +1,6 @@
 //! The checks of `dblock doctor` for PostgreSQL. Pure.
 
+use crate::store::sql::BEFORE_GRANTS;
 use crate::store::{Finding, WRITABLE};
 
 /// Facts about a server that every account can read.
@@ -288,7 +289,7 @@ fn rights(facts: &ServerFacts) -> Finding {
     let descriptions: Vec<_> = missing.iter().map(|rights| &*rights.description).collect();
     let grants: Vec<_> = missing.iter().map(|rights| &*rights.grant).collect();
     let seen = descriptions.join("; ");
-    let remedy = format!("run as an administrator:\n{}", grants.join("\n"));
+    let remedy = format!("{BEFORE_GRANTS}\n{}", grants.join("\n"));
 
     if missing.iter().any(|rights| rights.prevents_locks) {
         let why = "locks cannot be acquired, released or cleaned up";

@@ -48,6 +48,6 @@ pub(super) use state::SqlState;
 pub(super) use store::{LastRecords, SqlStore};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};
 pub(super) use upgrade::{
-    ASK_TO_CORRECT, Addition, IF_NOT_ALLOWED_TO_CREATE, for_administrator, incomplete,
-    partly_checked, schema_finding,
+    ASK_TO_CORRECT, Addition, BEFORE_GRANTS, IF_NOT_ALLOWED_TO_CREATE, for_administrator,
+    incomplete, partly_checked, schema_finding,
 };

@@ -13,6 +13,11 @@ pub(crate) const IF_NOT_ALLOWED_TO_CREATE: &str = "if this account may not creat
 /// The advice for tables that somebody has changed: `dblock init` only adds what is missing.
 pub(crate) const ASK_TO_CORRECT: &str = "ask an administrator to correct this";
 
+/// Introduces the statements for missing privileges. If staging's URL names production's database
+/// by mistake, they would let staging take production's runs.
+pub(crate) const BEFORE_GRANTS: &str =
+    "check the database in the URL; if it is right, run as an administrator:";
+
 /// A column, table or index that is missing.
 #[derive(Debug)]
 pub(crate) struct Addition {

@@ -312,7 +312,7 @@ fn remedy_for(tables: &[Unusable]) -> String {
         .filter_map(|table| table.grant.as_deref())
         .collect();
     if !grants.is_empty() {
-        lines.push("run these statements as an administrator:");
+        lines.push(sql::BEFORE_GRANTS);
         lines.extend(grants);
     }
 
