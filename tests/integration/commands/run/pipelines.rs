@@ -15,7 +15,7 @@ use crate::support::{assert_in_time, assert_promise, cleanup, soak, wait};
 macro_rules! on_all_stores {
     ($tests:tt) => {
         on_all_stores!($tests, sqlite: Sqlite, mariadb: MariaDb, row_lock: RowLock,
-            postgres: Postgres, session_lock: SessionLock, etcd: Etcd, redis: Redis,
+            postgres: Postgres, postgres_session_lock: SessionLock, etcd: Etcd, redis: Redis,
             redis_quorum: RedisQuorum);
         // ZooKeeper answers late on a busy machine.
         mod timing {
