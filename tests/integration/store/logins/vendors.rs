@@ -89,9 +89,11 @@ key="ec -pkeyopt ec_paramgen_curve:P-256"; cert under-p521 p521 $IP
 #[derive(Clone, Copy)]
 enum Vendors {
     Agree,
+    /// Their verdict depends on their version of OpenSSL. That of dblock is checked all the same.
+    Vary,
     Differ(&'static [&'static str], &'static str),
 }
-use Vendors::{Agree, Differ};
+use Vendors::{Agree, Differ, Vary};
 
 const BOTH: &[&str] = &["psql", "mariadb"];
 
@@ -142,7 +144,7 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("by-ca", "ca", "cas.crl users.crl", "", Agree),
     ("by-mid mid", "ca", "users.crl own.crl", "'mid', which may have been revoked", Agree),
     ("by-ca", "ca", "some.crl", "or incomplete", Agree),
-    ("by-ca", "ca", "delta.crl", "or incomplete", Agree),
+    ("by-ca", "ca", "delta.crl", "or incomplete", Vary),
     ("by-ca", "ca", "odd.crl", "or incomplete", Agree),
     ("pointed", "ca", "here.crl cas.crl", "", Agree),
     ("pointed", "ca", "there.crl cas.crl", "one is for other certificates", Agree),
@@ -213,6 +215,7 @@ fn compare(
         let [own, theirs] = log_in(&authorities, (!lists.is_empty()).then_some(&*revoked));
         let (differs, why) = match vendors {
             Agree => (false, "alike"),
+            Vary => (status(&theirs) == 0, "stricter than some versions"),
             Differ(who, why) => (who.contains(&vendor), *why),
         };
         let (expected, words) = match (vendor, *sent, *refusal) {
