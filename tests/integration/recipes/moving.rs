@@ -24,8 +24,10 @@ fn client(make: Make, program: &str, server: &Server) -> String {
             let root = mysql_root().expect("a MySQL");
             let root = root.display();
             let libraries = format!("{root}/usr/lib/x86_64-linux-gnu:{root}/usr/lib/mysql/private");
+            // The client of MySQL 9 needs a plugin to log in to MariaDB.
             format!(
-                "{root}/lib64/ld-linux-x86-64.so.2 --library-path {libraries} {root}/usr/bin/{program}"
+                "LIBMYSQL_PLUGIN_DIR={root}/usr/lib/mysql/plugin \
+                 {root}/lib64/ld-linux-x86-64.so.2 --library-path {libraries} {root}/usr/bin/{program}"
             )
         }
     };
