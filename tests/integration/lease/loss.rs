@@ -228,7 +228,7 @@ fn run_survives_a_brief_network_outage() {
 
 #[test]
 fn run_survives_a_server_restart() {
-    let server = Server::start();
+    let server = Server::start_for_quick_restarts();
     let store = TestStore::on(&server);
     let gate = store.gate();
     let job = format!("echo $$; {}; exit 5", gate.wait());

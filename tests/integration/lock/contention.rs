@@ -10,7 +10,7 @@ use crate::support::outcome::status;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::turns::{assert_in_pairs, logging_job};
-use crate::support::{assert_in_time, assert_promise, on_every_store, soak, wait};
+use crate::support::{assert_promise, on_every_store, soak, wait};
 
 on_every_store!(one_of_twelve_at_a_time);
 
@@ -60,9 +60,6 @@ const DEATHS: Duration = Duration::from_secs(5);
 /// The limit, in seconds, for a pause between jobs: somewhat less than the 30 s for which an
 /// orphaned lease would keep the key closed.
 const NO_LEASE_LEFT: u64 = 25;
-
-/// Somewhat less than the 18 s after which a release gives up, and rightly leaves its lease.
-const SHORT_OUTAGE: Duration = Duration::from_secs(15);
 
 /// The longest pause between two calls of a loop, which gives others a turn.
 const PAUSE_MS: u64 = 500;
@@ -120,12 +117,11 @@ fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Tally {
 /// also finishes, without an overlap.
 #[test]
 fn a_server_that_is_killed_again_and_again() {
-    let server = Server::start();
+    let server = Server::start_for_quick_restarts();
     let store = TestStore::on(&server);
     let files = store.file("jobs");
     fs::create_dir(&files).expect("a directory for the jobs' files");
     let end = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(13));
-    let mut longest_outage = Duration::ZERO;
     let (tallies, deaths) = thread::scope(|scope| {
         let loops: Vec<_> = (0..LOOPS)
             .map(|_| scope.spawn(|| until_the_end(&store, &files, end)))
@@ -134,10 +130,8 @@ fn a_server_that_is_killed_again_and_again() {
         while Instant::now() + DEATHS < end {
             // This sets the pace of the kills; it does not wait for a condition.
             thread::sleep(DEATHS);
-            let killed_at = Instant::now();
             server.kill();
             server.start_again();
-            longest_outage = longest_outage.max(killed_at.elapsed());
             deaths += 1;
         }
         let tallies = loops
@@ -153,14 +147,7 @@ fn a_server_that_is_killed_again_and_again() {
     let ran: usize = tallies.iter().map(|tally| tally.ran).sum();
     assert_eq!(grants, ran, "each job is a success; {tallies:?}");
     assert!(ran > deaths, "{ran} jobs and {deaths} deaths; {tallies:?}");
-
     let longest = longest_pause(&files.join("times"));
-    if longest >= NO_LEASE_LEFT {
-        assert_in_time!(
-            longest_outage < SHORT_OUTAGE,
-            "the server took {longest_outage:?} to start again"
-        );
-    }
     assert!(
         longest < NO_LEASE_LEFT,
         "{longest} s without a job; {tallies:?}"

@@ -199,6 +199,17 @@ impl Server {
         Self::try_start(flags).unwrap_or_else(|problem| panic!("{problem}"))
     }
 
+    /// Starts a private server that has to come back from a kill within a lease. With TLS, MariaDB 11.8
+    /// makes a key at each start, which can take 20 s on a busy machine. Its clients insist on TLS, so
+    /// the other servers keep it.
+    #[track_caller]
+    pub(crate) fn start_for_quick_restarts() -> Self {
+        match kind().as_deref() {
+            Some("mysql" | "group") => Self::start(),
+            _ => Self::start_with(&["--skip-ssl"]),
+        }
+    }
+
     /// Starts a private MySQL, with flags.
     #[track_caller]
     pub(crate) fn start_mysql(flags: &[&str]) -> Self {

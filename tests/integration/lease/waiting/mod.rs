@@ -652,7 +652,7 @@ fn a_waiter_whose_connection_is_cut_goes_on(store: &TestStore<'_>) {
 
 #[test]
 fn a_waiter_outlives_a_restart_of_the_server() {
-    let server = Server::start();
+    let server = Server::start_for_quick_restarts();
     let store = TestStore::on(&server);
     let gate = store.gate();
     let holder = store.run("k").hold(&gate.wait());
