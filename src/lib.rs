@@ -48,6 +48,9 @@ mod records;
 mod schedule;
 #[cfg(test)]
 mod simulation;
+#[cfg(test)]
+#[path = "../tests/integration/support/skip.rs"]
+mod skip;
 pub mod store;
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub mod system;

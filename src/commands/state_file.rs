@@ -122,6 +122,7 @@ mod tests {
     use std::os::unix::fs::{chown, symlink};
 
     use super::*;
+    use crate::skip::skipped;
 
     #[test]
     fn neither_a_link_nor_the_file_of_another_user_is_read() {
@@ -134,9 +135,10 @@ mod tests {
         symlink(&file, &link).expect("a link");
         assert_eq!(own_text(&link), None);
 
-        // Only root can give a file away.
         if chown(&file, Some(geteuid().as_raw() + 1), None).is_ok() {
             assert_eq!(own_text(&file), None);
+        } else {
+            skipped("only root can give a file away");
         }
     }
 }

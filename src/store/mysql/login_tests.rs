@@ -11,6 +11,7 @@ use super::connect::connect;
 use super::database::{Database, Port};
 use super::error::at_login;
 use super::protocol::{Connection, Packets};
+use crate::skip::skipped;
 use crate::store::Limits;
 use crate::store::fixtures::certificates::{ClientFiles, Subject, TlsServer, hex};
 use crate::store::fixtures::server::{Client, LIMIT, Received, Script, ScriptedServer};
@@ -461,9 +462,10 @@ fn a_socket_or_a_link_of_another_user_does_not_replace_a_port() {
         database.sockets = vec![files.path(name)];
         assert_outcome(try_connect(&database).map(drop), Ok(()), name);
 
-        // Only root can give a file away.
         if lchown(files.path(name), Some(ordinary_user), None).is_ok() {
             assert_outcome(try_connect(&database).map(drop), Err("Access denied"), name);
+        } else {
+            skipped("only root can give a file away");
         }
     }
 }
