@@ -7,7 +7,7 @@ use dblock::lock::Ttl;
 use dblock::store::{Acquired, Limits, Secret, Store, endpoint};
 use dblock::system::clock;
 use mysql::prelude::Queryable as _;
-use nix::sys::signal::Signal::SIGTERM;
+use nix::sys::signal::Signal::{SIGSTOP, SIGTERM};
 
 use crate::store::contract::request;
 use crate::support::database::Database;
@@ -85,6 +85,9 @@ fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
         let database = Database::new(Server::alone());
         let run = |kind| run(&database, "10m").arg(kind);
         let holder = run(first).hold("exec sleep 60");
+        // On a busy machine, it would notice the loss and rightly make way.
+        holder.signal(SIGSTOP);
+
         pass_an_hour(&database);
         run(second).job("echo two").run().code(75).stdout("");
         turns::dblock(&url(&database)).arg("gc").run().code(0);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use dblock::lock::Ttl;
 use dblock::store::{Acquired, End, Limits, Revive, Secret, Store, endpoint};
 use dblock::system::clock;
+use nix::sys::signal::Signal::SIGSTOP;
 
 use super::queue::await_count;
 use crate::store::contract::request;
@@ -59,6 +60,9 @@ fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
         let store = TestStore::postgres();
         let run = |kind| run(&store, "session").args([kind, "--ttl", "10m"]);
         let holder = run(first).hold("exec sleep 60");
+        // On a busy machine, it would notice the loss and rightly make way.
+        holder.signal(SIGSTOP);
+
         store.query("UPDATE dblock.lock SET expire_at=expire_at-3600000");
         run(second).job("echo two").run().code(75).stdout("");
         store.dblock().arg("gc").run().code(0);
@@ -66,6 +70,23 @@ fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
         run(second).job("echo two").run().code(75).stdout("");
         drop(holder);
         run(second).arg("--wait").job("true").run().code(0);
+    }
+}
+
+#[test]
+fn slow_a_holder_whose_row_is_gone_makes_way_only_when_its_job_is_dead() {
+    for [first, second] in [["--shared", "--slots=1"], ["--slots=1", "--shared"]] {
+        let store = TestStore::postgres();
+        let run = |kind| run(&store, "session").args([kind, "--ttl", "10m"]);
+        let mut holder = run(first)
+            .job("trap '' TERM; echo $$; exec sleep 60")
+            .start();
+        let job = holder.job().pid();
+        store.query("DELETE FROM dblock.lock");
+
+        let rival = run(second).arg("--wait");
+        rival.job(&format!("! kill -0 {job}")).run_long().code(0);
+        holder.wait().code(76);
     }
 }
 
