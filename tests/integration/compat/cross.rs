@@ -26,7 +26,7 @@ pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
         let holder = first.call("run -k k -t 60s").hold("exec sleep 60");
         let mut waiters = Vec::new();
         for host in [first, second, second, first, first, second] {
-            waiters.push(host.call("run -k k -t 60s --wait sleep 0.2").start());
+            waiters.push(host.call("run -k k -t 60s --wait -- sleep 0.2").start());
             first.await_waiters("k", waiters.len());
         }
 
