@@ -508,3 +508,10 @@ fn program(names: &[&str]) -> Result<PathBuf, String> {
             )
         })
 }
+
+/// Returns the flag with which MariaDB finds the plugins that `tests/run` has fetched.
+pub(crate) fn mariadb_plugin_flag() -> String {
+    let plugins = env::var("DBLOCK_TEST_PLUGINS");
+    let plugins = plugins.expect("tests/run says where the server's plugins are");
+    format!("--plugin-dir={plugins}")
+}

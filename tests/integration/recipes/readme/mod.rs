@@ -5,7 +5,7 @@ mod picture;
 
 use super::screen::session;
 use super::{Host, blocks, cron_command};
-use crate::support::server::Server;
+use crate::support::server::{Server, mariadb_plugin_flag};
 
 const README: &str = include_str!("../../../../README.md");
 
@@ -24,14 +24,22 @@ fn outline(refusal: &str) -> Option<(&str, &str)> {
 }
 
 #[test]
-fn each_line_works_as_written_even_with_a_password_policy_and_without_autocommit() {
-    let server = Server::start_with(&["--autocommit=0"]);
+fn each_line_works_as_written() {
+    follow_each_line(&Server::start());
+}
+
+#[test]
+fn each_line_works_with_a_password_policy_and_without_autocommit_on_mariadb() {
+    let server = Server::start_with(&[&mariadb_plugin_flag(), "--autocommit=0"]);
+    // At the start, it would refuse the accounts of the tests.
     server.execute("INSTALL SONAME 'simple_password_check'");
-    assert!(
-        server
-            .try_query("CREATE USER weak IDENTIFIED BY 'weak'")
-            .is_err()
-    );
+    let weak = server.try_query("CREATE USER weak IDENTIFIED BY 'weak'");
+    assert!(weak.is_err());
+
+    follow_each_line(&server);
+}
+
+fn follow_each_line(server: &Server) {
     let host = Host::new(&["report.sh", "logrotate"]);
     host.program("sudo", "#!/bin/sh\nexec \"$@\"");
     let as_administrator = format!("mysql --user root --socket {}", server.socket().display());

@@ -7,7 +7,7 @@ use crate::support::cleanup;
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
-use crate::support::server::Server;
+use crate::support::server::{Server, mariadb_plugin_flag};
 use crate::support::skip::skipped;
 
 #[test]
@@ -31,11 +31,10 @@ fn token_is_sent_only_to_a_verified_mariadb_or_over_a_socket() {
         "auth required pam_exec.so expose_authtok /bin/sh {at}/check\naccount required pam_permit.so\n"
     );
     fs::write(path.join("tokens"), service).expect("a file");
-    let plugins = std::env::var("DBLOCK_TEST_PLUGINS").expect("use tests/run");
     let server = Server::start_with_mount(
         (path, "/etc/pam.d"),
         &[
-            &format!("--plugin-dir={plugins}"),
+            &mariadb_plugin_flag(),
             "--plugin-load-add=auth_pam_v1",
             "--pam-use-cleartext-plugin",
             &format!("--ssl-cert={at}/server.pem"),

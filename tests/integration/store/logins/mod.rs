@@ -26,7 +26,7 @@ use crate::support::certificates::{Authority, Certificate};
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::proxy::Proxy;
-use crate::support::server::Server;
+use crate::support::server::{Server, mariadb_plugin_flag};
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, outcome, wait};
 
@@ -263,9 +263,7 @@ impl Stage {
 
 /// Starts a MariaDB that supports all authentication methods.
 pub(super) fn mariadb_with(flags: &[&str]) -> Server {
-    let plugins = env::var("DBLOCK_TEST_PLUGINS");
-    let plugins = plugins.expect("tests/run says where the server's plugins are");
-    let plugins = format!("--plugin-dir={plugins}");
+    let plugins = mariadb_plugin_flag();
     let own = [plugins.as_str(), "--plugin-load-add=auth_ed25519"];
     Server::start_with(&[&own, flags].concat())
 }
