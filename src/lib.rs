@@ -48,10 +48,6 @@ mod records;
 mod schedule;
 #[cfg(test)]
 mod simulation;
-#[cfg(test)]
-#[path = "../tests/integration/support/skip.rs"]
-#[expect(clippy::disallowed_methods, reason = "tests/run sets the variable")]
-mod skip;
 pub mod store;
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub mod system;

@@ -122,7 +122,7 @@ mod tests {
     use std::os::unix::fs::{chown, symlink};
 
     use super::*;
-    use crate::skip::skipped;
+    use crate::system::skip::skipped;
 
     #[test]
     fn neither_a_link_nor_the_file_of_another_user_is_read() {

@@ -21,6 +21,10 @@ pub mod shell;
 pub mod signals;
 #[cfg(test)]
 pub(crate) mod simulated;
+#[cfg(test)]
+#[path = "../../tests/integration/support/skip.rs"]
+#[expect(clippy::disallowed_methods, reason = "a setting of the test")]
+pub(crate) mod skip;
 pub mod terminal;
 pub(crate) mod turnstile;
 pub(crate) mod wake_socket;

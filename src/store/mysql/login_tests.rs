@@ -11,12 +11,12 @@ use super::connect::connect;
 use super::database::{Database, Port};
 use super::error::at_login;
 use super::protocol::{Connection, Packets};
-use crate::skip::skipped;
 use crate::store::Limits;
 use crate::store::fixtures::certificates::{ClientFiles, Subject, TlsServer, hex};
 use crate::store::fixtures::server::{Client, LIMIT, Received, Script, ScriptedServer};
 use crate::store::fixtures::{Expected, PASSWORD, assert_outcome};
 use crate::store::net::Dialer;
+use crate::system::skip::skipped;
 
 const CHALLENGE: &[u8] = b"abcdefghijklmnopqrst";
 
