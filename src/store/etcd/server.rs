@@ -29,19 +29,31 @@ impl EtcdBackend {
         Self(Gateway::new(server, limits))
     }
 
-    /// Returns the key in the answer to a range, or to a transaction that ends with one.
-    fn snapshot_of(&self, key: &Key, mut body: Body) -> Snapshot {
+    /// Returns the key in the answer to a range, or to a transaction that has ranges.
+    fn snapshot_of(&self, key: &Key, body: Body) -> Snapshot {
         let now = self.0.now();
-        let pairs = match body.responses.pop().and_then(|last| last.response_range) {
-            Some(range) => range.kvs,
-            None => body.kvs,
-        };
+        let mut pairs = body.kvs;
+        for response in body.responses {
+            if let Some(range) = response.response_range {
+                pairs.extend(range.kvs);
+            }
+        }
 
         let mut snapshot = keys::read(&pairs, now)
             .pop()
             .unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
         snapshot.revision = body.header.map(|header| header.revision);
         snapshot
+    }
+
+    fn read(&mut self, old: &Snapshot) -> Result<Snapshot> {
+        let answer = if old.only_slots.is_empty() {
+            self.0.ask("kv/range", &keys::all_of(&old.key))?
+        } else {
+            // Only a transaction can read several ranges.
+            self.0.ask("kv/txn", &txn(old, self.0.now(), &[]))?
+        };
+        Ok(self.snapshot_of(&old.key, answer))
     }
 
     /// Gets the lease for an action. An existing one is replaced unless `reuse` is set.
@@ -116,8 +128,7 @@ impl KvBackend for EtcdBackend {
             Basis::Remembered
         };
         if changes.is_empty() || snapshot.basis < needed {
-            let range = self.0.ask("kv/range", &keys::all_of(&snapshot.key))?;
-            return Ok((false, self.snapshot_of(&snapshot.key, range)));
+            return Ok((false, self.read(snapshot)?));
         }
 
         // A waiter that leaves would no longer read its events.

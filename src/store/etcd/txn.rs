@@ -38,7 +38,7 @@ pub(super) fn action(change: &CellChange, snapshot: &Snapshot) -> LeaseAction {
 }
 
 /// Returns the transaction that makes all changes, each with its new or renewed lease, if the
-/// cells are still as expected. It always answers with all cells of the key.
+/// cells are still as expected. It always answers with the cells that the snapshot covers.
 pub(super) fn txn(
     snapshot: &Snapshot,
     now: i64,
@@ -75,9 +75,23 @@ pub(super) fn txn(
         }
     }
 
-    let read = json!({"request_range": keys::all_of(&snapshot.key)});
-    success.push(read.clone());
-    json!({"compare": compare, "success": success, "failure": [read]})
+    let reads = reads(snapshot);
+    success.extend(reads.clone());
+    json!({"compare": compare, "success": success, "failure": reads})
+}
+
+/// Returns the requests that read the cells of a snapshot again.
+fn reads(snapshot: &Snapshot) -> Vec<Value> {
+    if snapshot.only_slots.is_empty() {
+        return vec![json!({"request_range": keys::all_of(&snapshot.key)})];
+    }
+
+    snapshot
+        .only_slots
+        .iter()
+        .map(|slot| keys::of_cell(&snapshot.key, &Name::Slot(*slot)))
+        .map(|key| json!({"request_range": {"key": encoded(key)}}))
+        .collect()
 }
 
 /// Returns the request that sets an encoded key, or deletes it if there is no value.

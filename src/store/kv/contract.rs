@@ -23,7 +23,8 @@ pub(crate) trait KvBackend: Debug + Send {
 
     /// Applies all `changes` to the key of `snapshot` atomically. Applies none if a cell is not as
     /// expected, if the snapshot is too old to rely on, or if they grant a lease while the server
-    /// is [closed](Snapshot::closed). With no `changes`, this only reads the key.
+    /// is [closed](Snapshot::closed). With no `changes`, this only reads the key. The answer has
+    /// all cells of the key, or at least those in [`Snapshot::only_slots`].
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed>;
 
     /// Waits until the replicas have everything that the server has stored. A change that
@@ -119,6 +120,9 @@ pub(crate) struct Snapshot {
     /// How much longer the server refuses all grants, because it may have lost unexpired leases.
     pub(crate) closed: Duration,
     pub(crate) cells: Vec<Cell>,
+    /// Unless this is empty, the cells outside these slots may be missing. That is only for records,
+    /// such as a few of a ledger's thousand pages. A decision about a lease needs all cells.
+    pub(crate) only_slots: Vec<u16>,
     /// The version of all cells together, if the server has one.
     pub(crate) revision: Option<i64>,
     pub(crate) basis: Basis,
@@ -143,6 +147,7 @@ impl Snapshot {
             now,
             closed: Duration::ZERO,
             cells,
+            only_slots: Vec::new(),
             revision: None,
             basis: Basis::Current,
         }

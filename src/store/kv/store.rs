@@ -56,6 +56,10 @@ impl<C: KvBackend> KvStore<C> {
         if let Some(dialer) = self.cells.dialer_mut() {
             dialer.begin(self.own.is_some());
         }
+
+        // This operation may need the cells that the last one has left out.
+        self.last
+            .take_if(|(snapshot, _)| !snapshot.only_slots.is_empty());
         self.demote(Basis::Remembered);
         self
     }
@@ -81,18 +85,28 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     pub(super) fn read(&mut self, key: &Key) -> Result<Snapshot> {
+        self.read_slots(key, &[])
+    }
+
+    /// Reads the cells in some slots of a key, or all cells if `slots` is empty.
+    fn read_slots(&mut self, key: &Key, slots: &[u16]) -> Result<Snapshot> {
         self.demote(Basis::Guess);
-        let (_, snapshot) = self.cells.change(&Snapshot::unused(key), &[])?;
+        let wanted = Snapshot {
+            only_slots: slots.to_vec(),
+            ..Snapshot::unused(key)
+        };
+
+        let (_, snapshot) = self.change(&wanted, &[])?;
         self.last = Some((snapshot.clone(), clock::now()));
         Ok(snapshot)
     }
 
     /// Reads a key for a rule that needs the time of day. If the key has no cells, ZooKeeper needs
     /// a separate request for the time.
-    fn read_with_time(&mut self, key: &Key) -> Result<()> {
-        if self.read(key)?.now == 0 {
+    fn read_with_time(&mut self, key: &Key, slots: &[u16]) -> Result<()> {
+        if self.read_slots(key, slots)?.now == 0 {
             self.cells.time()?;
-            self.read(key)?;
+            self.read_slots(key, slots)?;
         }
         Ok(())
     }
@@ -138,7 +152,10 @@ impl<C: KvBackend> KvStore<C> {
                 .iter()
                 .any(|change| self.is_relied_on(&snapshot.key, change));
         }
-        answer
+
+        let (is_done, mut after) = answer?;
+        after.only_slots.clone_from(&snapshot.only_slots);
+        Ok((is_done, after))
     }
 
     /// Returns whether it matters to a later start if a failover loses this change. It does not for
@@ -512,7 +529,8 @@ impl<C: KvBackend> Records for KvStore<C> {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         match amendment {
-            Amendment::Decision | Amendment::OfSlots(_) => self.begin().read_with_time(key)?,
+            Amendment::Decision => self.begin().read_with_time(key, &[])?,
+            Amendment::OfSlots(slots) => self.begin().read_with_time(key, slots)?,
             Amendment::EndOfRun => self.begin().read(key).map(drop)?,
         }
         Ok(vec![self.apply(key, rule)?])

@@ -1,9 +1,10 @@
--- Changes cells of a key, if each of them is as expected, and returns them all.
+-- Changes cells of a key, if each of them is as expected, and returns the key's cells.
 --
 -- KEYS: the key's cells, the names of all keys, what dblock knows of the server
--- ARGV: the key, the settle time in ms, the database, how many replicas confirm; then for each
--- change the cell's name, its expected version, what becomes of it, its text, how long to
--- keep it in ms, and for a lost cell its mark and when it was made
+-- ARGV: the key, the settle time in ms, the database, how many replicas confirm, the names of the
+-- cells to return with spaces between them, or '' for all; then for each change the cell's name, its
+-- expected version, what becomes of it, its text, how long to keep it in ms, and for a lost cell its
+-- mark and when it was made
 --
 -- A cell is "MARK VERSION MADE RENEWED TEXT". Times are in ms since 1970 UTC.
 -- %.0f, because tostring() would round to 14 digits.
@@ -14,7 +15,7 @@ local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
 -- A primary that becomes a replica keeps its connections. With "replica-read-only no" it would
 -- also go on taking writes, which no other host would ever see.
-local only_reads = #ARGV == 4
+local only_reads = #ARGV == 5
 local replication = redis.pcall('INFO', 'replication')
 -- Redis Cloud allows no INFO in a script. Only the settle time cannot do without it.
 if type(replication) ~= 'string' then
@@ -69,12 +70,26 @@ if settle > 0 then
   closed = math.max(since + settle - now, 0)
 end
 
+local function wanted_cells()
+  if ARGV[5] == '' then return redis.call('HGETALL', cells) end
+
+  local found = {}
+  for name in string.gmatch(ARGV[5], '%S+') do
+    local cell = redis.call('HGET', cells, name)
+    if cell then
+      table.insert(found, name)
+      table.insert(found, cell)
+    end
+  end
+  return found
+end
+
 local function answer(done)
-  return {done, now, closed, redis.call('HGETALL', cells)}
+  return {done, now, closed, wanted_cells()}
 end
 
 local grants = false
-for i = 5, #ARGV, 7 do
+for i = 6, #ARGV, 7 do
   local cell = redis.call('HGET', cells, ARGV[i]) or ''
   local becomes = ARGV[i + 2]
   if (string.match(cell, '^%d+ (%d+)') or '') ~= ARGV[i + 1]
@@ -93,7 +108,7 @@ if not grants then redis.call('PERSIST', server) end
 local next = math.max(time[1] * 1000000 + time[2], (tonumber(redis.call('HGET', server, 'last')) or 0) + 1)
 local keep = redis.call('PTTL', cells)
 local rings = false
-for i = 5, #ARGV, 7 do
+for i = 6, #ARGV, 7 do
   local name, becomes = ARGV[i], ARGV[i + 2]
   if becomes == 'removed' then
     redis.call('HDEL', cells, name)

@@ -9,7 +9,7 @@ use redis::{Cmd, FromRedisValue, Value, cmd};
 use super::health::{self, RedisOptions};
 use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
-use crate::store::kv::{Cell, CellChange, Changed, KvBackend, Mutation, Snapshot};
+use crate::store::kv::{Cell, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock;
@@ -158,12 +158,20 @@ impl RedisBackend {
     }
 
     /// Returns the `EVAL` command for `change.lua`. The arguments are documented in that file.
-    fn script(&self, key: &Key, changes: &[CellChange]) -> Cmd {
+    fn script(&self, snapshot: &Snapshot, changes: &[CellChange]) -> Cmd {
+        let key = &snapshot.key;
         let options = self.options;
         let settle = to_millis(options.settle);
         let mut script = cmd("EVAL");
         script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
         script.arg((key.as_str(), settle, options.database, options.replicas));
+
+        let wanted: Vec<_> = snapshot
+            .only_slots
+            .iter()
+            .map(|slot| Name::Slot(*slot).to_string())
+            .collect();
+        script.arg(wanted.join(" "));
 
         for change in changes {
             let keep = number_or_empty(change.keep.map(to_millis));
@@ -214,7 +222,7 @@ impl KvBackend for RedisBackend {
 
     fn change(&mut self, snapshot: &Snapshot, changes: &[CellChange]) -> Result<Changed> {
         let waits = self.options.replicas > 0 && changes.iter().any(CellChange::extends_lease);
-        let mut commands = vec![self.script(&snapshot.key, changes)];
+        let mut commands = vec![self.script(snapshot, changes)];
         if waits {
             commands.push(self.wait_command());
         }

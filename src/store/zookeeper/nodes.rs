@@ -43,6 +43,15 @@ pub(super) fn path(root: &str, key: &Key, name: &Name) -> String {
     format!("{}/{encoded}@{name}", group(root, key))
 }
 
+/// Returns the paths and names of the cells in these slots.
+pub(super) fn of_slots(root: &str, key: &Key, slots: &[u16]) -> Vec<(String, Name)> {
+    slots
+        .iter()
+        .map(|slot| Name::Slot(*slot))
+        .map(|name| (path(root, key, &name), name))
+        .collect()
+}
+
 /// Reverses the last part of [`path`]. Other programs may have nodes of their own.
 pub(super) fn parse(node: &str) -> Option<(Key, Name)> {
     let (key, name) = node.split_once('@')?;

@@ -221,11 +221,18 @@ impl ZooKeeperBackend {
         }
     }
 
-    /// Reads a key. Its revision is the version of its group, if that exists.
-    fn read(&mut self, key: &Key) -> Result<Snapshot> {
+    /// Reads the cells that a snapshot covers. The new revision is the version of the key's group, if
+    /// that exists.
+    fn read(&mut self, old: &Snapshot) -> Result<Snapshot> {
+        let key = &old.key;
+        let is_whole_key = old.only_slots.is_empty();
         let group = nodes::group(&self.root, key);
+
         // Read the version first, so that any later change is detected.
-        let requests = [Op::Sync, Op::Get, Op::Children].map(|op| op(group.clone()));
+        let mut requests = vec![Op::Sync(group.clone()), Op::Get(group.clone())];
+        if is_whole_key {
+            requests.push(Op::Children(group.clone()));
+        }
         let replies = self.ask(&requests)?;
 
         let mut revision = None;
@@ -233,7 +240,11 @@ impl ZooKeeperBackend {
         if replies[1..].iter().all(|reply| reply.code == 0) {
             let (_, stat) = self.valid(replies[1].node())?;
             revision = Some(stat.version.into());
-            nodes = self.by_key(&[group], &replies[2..])?.remove(key);
+            nodes = if is_whole_key {
+                self.by_key(&[group], &replies[2..])?.remove(key)
+            } else {
+                Some(nodes::of_slots(&self.root, key, &old.only_slots))
+            };
         }
 
         let keys = NodesByKey::from([(key.clone(), nodes.unwrap_or_default())]);
@@ -262,7 +273,7 @@ impl ZooKeeperBackend {
         let path = nodes::path(&self.root, &snapshot.key, &change.name);
         let requests = nodes::requests(&path, snapshot.cell(&change.name), change, false);
         let is_done = self.ask(&requests)?.iter().all(|reply| reply.code == 0);
-        Ok((is_done, self.read(&snapshot.key)?))
+        Ok((is_done, self.read(snapshot)?))
     }
 
     /// Makes all changes if no other client has changed the key's group since it was read. Returns
@@ -347,7 +358,7 @@ impl KvBackend for ZooKeeperBackend {
             // numbers, so another holder's lock could match the expected version.
             let was_lost = mem::take(&mut cells.session.was_lost);
             if was_lost || changes.is_empty() || restores {
-                return Ok((false, cells.read(&snapshot.key)?));
+                return Ok((false, cells.read(snapshot)?));
             }
 
             if let [change] = changes
@@ -356,14 +367,14 @@ impl KvBackend for ZooKeeperBackend {
                 return cells.renew_waiter(snapshot, change);
             }
 
-            let mut snapshot = match snapshot.basis {
-                Basis::Guess => cells.read(&snapshot.key)?,
+            let mut latest = match snapshot.basis {
+                Basis::Guess => cells.read(snapshot)?,
                 Basis::Remembered | Basis::Current => snapshot.clone(),
             };
             // Other clients may change other keys of the same group.
-            while snapshot.fits(changes) {
-                if let Some(group) = cells.commit(&snapshot, changes)? {
-                    return Ok((true, nodes::after(snapshot, changes, &group)));
+            while latest.fits(changes) {
+                if let Some(group) = cells.commit(&latest, changes)? {
+                    return Ok((true, nodes::after(latest, changes, &group)));
                 }
 
                 if clock::now() >= cells.dialer.deadline() {
@@ -371,9 +382,9 @@ impl KvBackend for ZooKeeperBackend {
                     let text = format!("other clients keep changing nodes of {server}");
                     return Err(StoreError::Transient(text));
                 }
-                snapshot = cells.read(&snapshot.key)?;
+                latest = cells.read(snapshot)?;
             }
-            Ok((false, snapshot))
+            Ok((false, latest))
         })
     }
 

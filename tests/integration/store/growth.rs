@@ -3,10 +3,14 @@
 
 use std::ops::Range;
 
+use crate::support::etcd::Etcd;
+use crate::support::proxy::Proxy;
 use crate::support::pty::Terminal;
+use crate::support::redis::Redis;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::wait;
+use crate::support::zookeeper::ZooKeeper;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 const COMMANDS: [&str; 13] = [
     "status",
@@ -170,6 +174,67 @@ fn an_alert_reads_rows_in_proportion_to_the_failing_jobs_on_mariadb() {
         )
     });
     assert!(many <= 15 * few, "{few} and {many}");
+}
+
+/// Returns how many bytes the server on `port` sends for an alert about so many failing jobs.
+fn bytes_read_by_alert(url: &str, port: u16, jobs: u32) -> usize {
+    let host = TestStore::embedded();
+    let shell = |script: &str, url: &str| {
+        host.shell(script)
+            .env("DBLOCK_URL", url)
+            .env(PASSWORD_VARIABLE, PASSWORD)
+            .env("XDG_STATE_HOME", host.file("state"))
+            .run_long()
+    };
+
+    for first in (0..jobs).step_by(50) {
+        let run = "dblock run --every 1d --key job-{} --tries 1 -- false";
+        let script = format!("seq {first} {} | xargs -P2 -I{{}} {run}", first + 49);
+        shell(&script, url).code(123);
+    }
+
+    let proxy = Proxy::start(port);
+    let proxied = url.replace(&format!(":{port}"), &format!(":{}", proxy.port()));
+    let told = host.file("told").display().to_string();
+    let count_reported = format!(
+        ": >{told} && dblock alert --command 'cat >>{told}' && \
+         grep -o 'job-[0-9]*' {told} | sort -u | wc -l"
+    );
+    shell(&count_reported, &proxied).stdout(format!("{jobs}\n"));
+    let bytes = proxy.answer_bytes();
+
+    shell(&count_reported, url).stdout("0\n");
+    bytes
+}
+
+/// Checks that ten times the failing jobs cost at most 15 times the bytes.
+fn assert_alert_reads_in_proportion(bytes_for: impl Fn(u32) -> usize) {
+    let [few, many] = [100, 1000].map(bytes_for);
+    assert!(many <= 15 * few, "{few} and {many}");
+}
+
+#[test]
+fn alone_an_alert_reads_in_proportion_to_the_failing_jobs_on_etcd() {
+    assert_alert_reads_in_proportion(|jobs| {
+        let server = Etcd::start(&[]);
+        bytes_read_by_alert(&server.url(), server.port(), jobs)
+    });
+}
+
+#[test]
+fn alone_an_alert_reads_in_proportion_to_the_failing_jobs_on_redis() {
+    assert_alert_reads_in_proportion(|jobs| {
+        let server = Redis::start(&[]);
+        bytes_read_by_alert(&server.url(0), server.port(), jobs)
+    });
+}
+
+#[test]
+fn alone_an_alert_reads_in_proportion_to_the_failing_jobs_on_zookeeper() {
+    assert_alert_reads_in_proportion(|jobs| {
+        let server = ZooKeeper::start();
+        bytes_read_by_alert(&server.url("growth"), server.port(), jobs)
+    });
 }
 
 #[test]

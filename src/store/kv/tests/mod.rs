@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::contract::{Cell, CellChange, Changed, Countdown, KvBackend, Mutation, Snapshot};
+use super::contract::{Cell, CellChange, Changed, Countdown, KvBackend, Mutation, Name, Snapshot};
 use super::quorum::Quorum;
 use super::store::KvStore;
 use crate::lock::{
-    Claimant, Entry, Grant, Key, Kind, Owner, Request, Revocation, State, Terms, Ttl, Waiter,
+    Claimant, Entry, Grant, Key, Kind, LEDGER_SLOTS, Owner, Request, Revocation, State, Terms, Ttl,
+    Waiter,
 };
 use crate::store::net::Dialer;
 use crate::store::queue::{LookPlan, QueueStore};
@@ -143,11 +144,8 @@ impl KvBackend for FakeBackend {
         None
     }
 
-    fn change(
-        &mut self,
-        Snapshot { key, .. }: &Snapshot,
-        changes: &[CellChange],
-    ) -> Result<Changed, StoreError> {
+    fn change(&mut self, old: &Snapshot, changes: &[CellChange]) -> Result<Changed, StoreError> {
+        let key = &old.key;
         let mut server = self.server();
         server.exchanges += 1;
         let fault = server.faults.pop().flatten();
@@ -164,7 +162,12 @@ impl KvBackend for FakeBackend {
         if fault == Some(InjectedFault::Unanswered) {
             return Err(StoreError::Unavailable("it went down".into()));
         }
-        let snapshot = server.seen(key.as_str());
+
+        let mut snapshot = server.seen(key.as_str());
+        if !old.only_slots.is_empty() {
+            let wanted: Vec<_> = old.only_slots.iter().copied().map(Name::Slot).collect();
+            snapshot.cells.retain(|cell| wanted.contains(&cell.name));
+        }
         Ok((done, snapshot))
     }
 
@@ -249,6 +252,23 @@ fn each_lease_step_takes_one_exchange() {
     assert_eq!(answer.expect("an answer"), Released::Released);
     assert_eq!(memory.exchanges(), 1, "a release");
     assert!(acquire(&mut other).token > grant.token);
+}
+
+#[test]
+fn a_grant_does_not_rely_on_a_read_of_only_some_slots() {
+    let memory = FakeBackend::default();
+    let request = request(Terms::default());
+    let block = memory.open().block(&request.key, None, &request.claimant);
+    block.expect("a block");
+
+    let mut store = memory.open();
+    let answer = store.amend_slots(&request.key, &[LEDGER_SLOTS.start], &|rows, _| {
+        assert!(rows.is_empty(), "the block is in another slot");
+    });
+    answer.expect("an answer");
+
+    let answer = store.acquire(&request).expect("an answer");
+    assert!(!matches!(answer, Acquired::Granted(_)), "{answer:?}");
 }
 
 #[test]
