@@ -237,6 +237,27 @@ fn during_a_freeze_only_the_fix_deploys_and_not_beside_a_running_build() {
 }
 
 #[test]
+fn a_freeze_that_is_failing_after_the_fix_can_be_resolved() {
+    let host = Host::with(TestStore::on_one_server(), &[]);
+    host.program("deploy.sh", "#!/bin/sh\n[ \"$GITHUB_RUN_NUMBER\" = fix ]");
+    let [in_ci, by_hand] = recipe_in(PAGE, "Deploy a fix")[..] else {
+        panic!("two blocks are expected");
+    };
+    for number in ["1", "2"] {
+        start_build(&host, in_ci, number).wait().code(1);
+    }
+    start_build(&host, by_hand, "fix").wait().code(0);
+
+    let status = || host.call("dblock status").run().code(0).text().to_owned();
+    assert!(status().contains("freeze: FAILING"), "{}", status());
+
+    host.call("dblock resolve freeze --reason fixed")
+        .run()
+        .code(0);
+    assert!(!status().contains("FAILING"), "{}", status());
+}
+
+#[test]
 fn several_hosts_convert_each_file_once_and_a_last_pass_repeats_what_has_failed() {
     let host = Host::with(TestStore::on_one_server(), &[]);
     host.program(
