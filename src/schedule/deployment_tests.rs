@@ -329,6 +329,65 @@ fn a_straggler_that_fails_is_critical_from_its_grace_until_the_next_success() {
 }
 
 #[test]
+fn a_failed_retry_does_not_end_the_alarm_for_a_straggler() {
+    let stragglers = [Straggler::During, Straggler::After, Straggler::ByHand];
+    for (trigger, delay) in [(Trigger::Scheduler, 2 * STEP), (Trigger::Forced, 70)] {
+        for has_old_line in [true, false] {
+            let check = |mut job: Job, (old, in_force): (&str, &str), due, cell: &str| {
+                let line = if has_old_line { old } else { in_force };
+                let mut retry = start_of_line("web-2", line, due + delay);
+                retry.trigger = trigger;
+                job.run(&retry, 3, due + delay);
+
+                for minute in (due + 75..due + DAY).step_by(HOUR as usize) {
+                    assert!(
+                        job.is_critical(minute),
+                        "{cell}, {trigger:?}, {line}: {minute}"
+                    );
+                }
+
+                job.run_by_hand(in_force, due + DAY + STEP);
+                assert!(!job.is_critical(due + DAY + 2 * STEP), "{cell}");
+            };
+            in_each_cell(&stragglers, JobEndCause::Finished, check);
+        }
+    }
+}
+
+#[test]
+fn a_straggler_that_starts_late_and_fails_is_critical() {
+    for (name, old, new, due) in CHANGES {
+        let due = 2 * DAY + due;
+        let mut job = Job::default();
+        job.follow(old, due - DAY, due - STEP);
+        job.declare(new, due + 1);
+        job.run(&start_of_line("web-1", old, due + 2), 3, due + 2);
+
+        assert!(!job.is_critical(due + 2 * STEP), "{name}");
+        assert!(job.is_critical(due + HOUR + 1), "{name}");
+    }
+}
+
+#[test]
+fn a_failed_trial_of_times_that_were_just_declared_is_not_critical() {
+    for is_new_job in [true, false] {
+        let mut job = Job::default();
+        if !is_new_job {
+            job.run_by_cron(AT_TWO, DAY + 2 * HOUR);
+        }
+        job.declare(AT_FOUR, DAY + 10 * HOUR);
+
+        let minute = DAY + 10 * HOUR + STEP;
+        let mut trial = start_of_line("web-1", AT_FOUR, minute);
+        trial.trigger = Trigger::Forced;
+        job.run(&trial, 3, minute);
+
+        assert!(job.key.state(minute).job.failed_at().is_some());
+        assert!(!job.is_critical(DAY + 20 * HOUR), "{is_new_job}");
+    }
+}
+
+#[test]
 fn a_straggler_that_is_stopped_and_resolved_is_not_started_again() {
     let stragglers = [
         Straggler::Before,

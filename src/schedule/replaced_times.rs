@@ -48,31 +48,31 @@ impl ScheduledJob {
     }
 
     fn is_replaced(&self, record: &DueRecord) -> bool {
-        let due = record.stamp.at.taken_as_store_time();
         let is_of_interval = record.stamp.is_of_interval();
         // A person may try such a job when it is not due.
         if is_of_interval && record.is_intended() {
             return false;
         }
 
-        let Some(edited_at) = self.records.edited_at() else {
-            // The run has stored its own interval again, but that now counts from the declaration.
-            let follows_declaration = self
-                .records
-                .declared_since()
-                .is_some_and(|at| self.since() < at && at <= due);
-            return is_of_interval && follows_declaration && self.records.was_ever_settled();
-        };
+        // The record's times may be stored again, but then they count only from the last declaration.
+        let is_before_expected = record.stamp.at.taken_as_store_time() < self.first_open_due_time();
 
-        let is_of_stored_times = self.is_of_stored_times(record.stamp);
-        if is_of_interval {
-            return !is_of_stored_times;
+        let Some(edited_at) = self.records.edited_at() else {
+            // If there was an edit, a run has stored its own times again.
+            return self.was_given_new_times_since_success()
+                && (is_of_interval || is_before_expected);
+        };
+        if !self.is_of_stored_times(record.stamp) {
+            return true;
         }
 
-        // A rollback has brought the run's times back, but expects only their next due time.
-        let is_rolled_back = due < self.first_open_due_time()
-            && self.failed_at().is_some_and(|failure| failure < edited_at);
-        !is_of_stored_times || is_rolled_back
+        // A rollback has brought the times back. A later start is only a trial of what was declared.
+        let was_started_before_edit = record.started().taken_as_store_time() < edited_at;
+        !is_of_interval && is_before_expected && was_started_before_edit
+    }
+
+    fn was_given_new_times_since_success(&self) -> bool {
+        self.records.was_ever_settled() && self.records.declared_since() > Some(self.since())
     }
 
     fn is_of_stored_times(&self, stamp: Stamp) -> bool {
