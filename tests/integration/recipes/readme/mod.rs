@@ -23,6 +23,19 @@ fn outline(refusal: &str) -> Option<(&str, &str)> {
     ))
 }
 
+/// No other test may play it: root's `--local` is one file for the whole machine.
+#[test]
+fn the_first_example_works_without_a_server() {
+    let host = Host::new(&[]);
+    let (commands, shown) = session(blocks_in("console")[0]);
+
+    let call = host.call(&commands[0].replace("cargo run --", "dblock"));
+    let call = call.env("HOME", host.store.file(""));
+    let call = call.env_remove("DBLOCK_URL").env_remove("DBLOCK_PASSWORD");
+
+    call.run().code(0).stdout(shown);
+}
+
 #[test]
 fn each_line_works_as_written() {
     follow_each_line(&Server::start());
@@ -59,13 +72,9 @@ fn follow_each_line(server: &Server) {
         let call = call.env("HOME", host.store.file(""));
         call.env_remove("DBLOCK_URL").env_remove("DBLOCK_PASSWORD")
     };
-    let [first_steps, database, first_host, second_host] = blocks_in("console")[..] else {
+    let [_first_example, database, first_host, second_host] = blocks_in("console")[..] else {
         panic!("the README has other examples than this test knows");
     };
-
-    let (commands, shown) = session(first_steps);
-    let hello = commands[0].replace("cargo run --", "dblock");
-    call(&hello).run().code(0).stdout(shown);
 
     let (commands, _) = session(database);
     call(&format!("set -e\n{}", commands.join("\n")))
