@@ -190,3 +190,7 @@ mod beside_864a5469 {
 mod beside_84197564 {
     beside_with_every_feature!("84197564");
 }
+
+mod beside_023e17b7 {
+    beside_with_every_feature!("023e17b7");
+}
