@@ -6,7 +6,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
 use crate::records::{Condition, Mark, MarkCheck};
 use crate::schedule::{self, CheckIn, ScheduleState, ScheduledStart, Stage};
-use crate::store::queue::{Demand, QueueStep};
+use crate::store::queue::QueueStep;
 use crate::store::{
     self, Acquired, Connected, End, Released, Renewed, Revive, RunContext, Store, StoreError,
     Waited,
@@ -23,7 +23,7 @@ pub(crate) enum Call {
     /// Read the key's rows.
     Look(Key),
     /// Wait for the key, up to this time.
-    Wait(Waiter, Demand, Duration),
+    Wait(Waiter, Duration),
     /// Record the start of a scheduled job, and ask whether it has to run.
     CheckIn(Box<CheckIn>),
     /// Ask whether `--once` or `--order` still needs this run.
@@ -104,8 +104,7 @@ impl Call {
         match self {
             Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
-            Self::Wait(waiter, demand, limit) => match store.step_in_queue(&waiter, &demand, limit)
-            {
+            Self::Wait(waiter, limit) => match store.step_in_queue(&waiter, limit) {
                 Some(step) => Reply::Queued(step),
                 None => Reply::Waited(store.wait(&waiter, limit)),
             },

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::lock::{Key, SHARED_SLOTS, TimeLimit};
+use crate::lock::{Demand, Key, SHARED_SLOTS, TimeLimit};
 
 /// A UUID that identifies one grant. Each acquire attempt uses a new one, so a statement that the
 /// server executes after the client has given up cannot affect a later grant.
@@ -21,6 +21,11 @@ const LINK: usize = 3;
 /// The byte of an owner id that holds the run's [`TimeLimit`], and the version that began to use it.
 const TIME_LIMIT: usize = 12;
 const HAS_TIME_LIMIT: [u8; 3] = [0, 2, 3];
+
+/// The value of that byte in a waiter's id whose two bytes before it end with a [`Demand`]. No
+/// version reads it as a time limit, and no other id has it.
+const HAS_DEMAND: u8 = 0x80;
+const DEMAND: usize = TIME_LIMIT - 2;
 
 /// The error for an invalid owner id.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -65,6 +70,25 @@ impl Owner {
         TimeLimit::from_byte(self.bytes()?[TIME_LIMIT])
     }
 
+    /// Returns this id with a waiter's demand encoded in it, in place of ten random bits.
+    pub(crate) fn with_demand(&self, demand: Demand) -> Self {
+        let mut bytes = self.bytes().unwrap_or_default();
+        let random = u16::from_be_bytes([bytes[DEMAND], bytes[DEMAND + 1]]) & !Demand::MASK;
+        bytes[DEMAND..TIME_LIMIT].copy_from_slice(&(random | demand.to_number()).to_be_bytes());
+        bytes[TIME_LIMIT] = HAS_DEMAND;
+        Self(uuid::Uuid::from_bytes(bytes).to_string())
+    }
+
+    /// Returns what the waiter with this id is waiting for. Ids from 0.2.8 or older do not say, and
+    /// neither do those from [`Self::generate`].
+    pub(crate) fn demand(&self) -> Option<Demand> {
+        let bytes = self.bytes()?;
+        if bytes[TIME_LIMIT] != HAS_DEMAND || self.predates_ordered_queue() {
+            return None;
+        }
+        Demand::from_number(u16::from_be_bytes([bytes[DEMAND], bytes[DEMAND + 1]]) & Demand::MASK)
+    }
+
     /// Returns this id with its first digits replaced by the id prefixes of the two innermost
     /// leases in `outers`. A waiter's id thus shows which leases enclose the waiter, without an
     /// extra column.
@@ -98,7 +122,7 @@ impl Owner {
             .is_none_or(|version| version < [0, 2, 1])
     }
 
-    /// Returns whether the dblock that made the id has its own rules for whose turn it is.
+    /// Returns whether the dblock that made the id has its own rules for the order of waiters.
     pub(crate) fn predates_ordered_queue(&self) -> bool {
         self.dblock_version()
             .is_none_or(|version| version < [0, 2, 8])

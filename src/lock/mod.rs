@@ -4,6 +4,7 @@
 //! This module must not depend on the command line, SQL or any store.
 
 mod answer;
+mod demand;
 mod grant;
 mod history;
 mod holder;
@@ -15,6 +16,7 @@ mod slots;
 mod time_limit;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
+pub(crate) use demand::Demand;
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
 pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_in_a_row};
 pub(crate) use holder::Who;

@@ -18,7 +18,7 @@ pub(crate) struct TimeLimit {
 }
 
 impl TimeLimit {
-    /// Returns the byte, which is never 0.
+    /// Returns the byte. It is neither 0 nor 0x80, which stand for no limit.
     pub(super) fn to_byte(self) -> u8 {
         let steps = (self.length.as_secs_f64().max(1.0).log2() * STEPS).ceil();
         let length = (steps as u8).saturating_add(1).min(!FROM_SETTINGS);

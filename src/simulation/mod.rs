@@ -10,6 +10,7 @@
 //! | `run.rs` | the state of one run |
 //! | `process.rs` | a dblock process, its guard and its job |
 //! | `network.rs` | store calls and network faults |
+//! | `queue.rs` | a queue that answers at random |
 //! | `dice.rs` | the source of all decisions |
 //! | `fleet/` | a second simulation: days of a whole fleet, judged by six rules |
 
@@ -23,6 +24,7 @@ mod fleet;
 mod network;
 mod process;
 mod promises;
+mod queue;
 mod run;
 mod scenario;
 mod world;
@@ -41,6 +43,11 @@ fn runs_exclude_each_other_whatever_fails() {
 #[test]
 fn readers_and_writers_exclude_each_other_whatever_fails() {
     try_seeds(scenario::readers_and_writers, 4000);
+}
+
+#[test]
+fn runs_exclude_each_other_whatever_the_queue_says() {
+    try_seeds(scenario::with_a_queue, 2000);
 }
 
 #[test]

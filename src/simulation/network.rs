@@ -59,7 +59,12 @@ impl World {
         let answered = |back| Happening::Arrival(Box::new(call.clone()), Some((sent, back)));
         let unanswered = || Happening::Arrival(Box::new(call.clone()), None);
         let failed = |kind: fn(String) -> StoreError| {
-            Happening::Wake(Event::Answer(sent, failure(&call, kind(String::new()))))
+            let error = kind(String::new());
+            let reply = match call {
+                Call::Wait(..) if self.options.has_queue => Reply::Queued(Err(error)),
+                _ => failure(&call, error),
+            };
+            Happening::Wake(Event::Answer(sent, reply))
         };
         let cut = || failed(StoreError::Unavailable);
         let mut up_to = |most| MILLI + self.dice.span(most);
@@ -82,7 +87,16 @@ impl World {
     }
 
     pub(super) fn serve(&mut self, id: usize, call: Call, back: Option<(Tick, Duration)>) {
-        let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
+        let (reply, takes) = match call {
+            Call::Wait(.., limit) if self.options.has_queue => {
+                let (step, takes) = self.step_in_queue(limit);
+                (Reply::Queued(Ok(step)), takes)
+            }
+            _ => {
+                let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
+                (reply, Duration::ZERO)
+            }
+        };
         self.check_reply(id, &call, &reply);
         let truth = &mut self.runs[id].truth;
         if let Call::CheckIn(start) = &call
@@ -93,7 +107,8 @@ impl World {
             truth.announced_token = token.0;
         }
         if let Some((sent, delay)) = back {
-            self.after(delay, id, Happening::Wake(Event::Answer(sent, reply)));
+            let answer = Happening::Wake(Event::Answer(sent, reply));
+            self.after(takes + delay, id, answer);
         }
     }
 }

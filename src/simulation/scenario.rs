@@ -37,6 +37,7 @@ impl Options {
                 runs_once: terms.once_per.is_some(),
             },
             longest_job: ttl.get() * 3 / 2,
+            has_queue: false,
             is_ordinary: false,
         }
     }
@@ -124,6 +125,22 @@ pub(super) fn readers_and_writers(dice: Dice) -> World {
         }
     }
     world.options.plan.runs_once = false;
+    world
+}
+
+/// One of the scenarios in which runs wait, on a store that has a queue. Some runs want one slot.
+pub(super) fn with_a_queue(mut dice: Dice) -> World {
+    let scenarios = [contention, readers_and_writers, builds, stormy_schedule];
+    let mut world = dice.pick(&scenarios)(dice);
+    world.options.has_queue = true;
+
+    for Run { wanted, .. } in &mut world.runs {
+        if !wanted.terms.is_shared() {
+            wanted.slot = world
+                .dice
+                .pick(&[None, None, Some(0), Some(wanted.terms.slots - 1)]);
+        }
+    }
     world
 }
 

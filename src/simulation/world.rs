@@ -34,6 +34,8 @@ pub(super) struct Options {
     pub(super) wait_limit: WaitLimit,
     pub(super) plan: RunPlan,
     pub(super) longest_job: Duration,
+    /// Whether the store has a queue, like a server. Otherwise waiters poll, as on a lock file.
+    pub(super) has_queue: bool,
     /// Whether the faults are mild enough that no run may end in an error.
     pub(super) is_ordinary: bool,
 }

@@ -8,7 +8,7 @@ use super::answers::{Connected, Initialized, LockingSession, Page, Swept, Turn, 
 use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, Recent, RunContext, Span};
-use super::queue::{Demand, QueueStep};
+use super::queue::QueueStep;
 use crate::lock::rules::Rows;
 use crate::lock::{
     Acquired, Claimant, End, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
@@ -102,12 +102,7 @@ pub trait Store: Debug + Send {
         private_interfaces,
         reason = "only dblock itself calls or overrides it"
     )]
-    fn step_in_queue(
-        &mut self,
-        _waiter: &Waiter,
-        _demand: &Demand,
-        _limit: Duration,
-    ) -> Option<Result<QueueStep>> {
+    fn step_in_queue(&mut self, _waiter: &Waiter, _limit: Duration) -> Option<Result<QueueStep>> {
         None
     }
 

@@ -13,7 +13,7 @@ use super::contract::{Canceller, Store};
 use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, HostMatch, Recent, Retention, RunContext, Span};
-use super::queue::{self, Demand, QueueStep, QueueStore};
+use super::queue::{self, QueueStep, QueueStore};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Acquired, Claimant, End, Ends, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
@@ -204,13 +204,8 @@ impl<B: Backend> Store for B {
         private_interfaces,
         reason = "only dblock itself calls or overrides it"
     )]
-    fn step_in_queue(
-        &mut self,
-        waiter: &Waiter,
-        demand: &Demand,
-        limit: Duration,
-    ) -> Option<Result<QueueStep>> {
-        Some(queue::step(self.as_queue()?, waiter, demand, limit))
+    fn step_in_queue(&mut self, waiter: &Waiter, limit: Duration) -> Option<Result<QueueStep>> {
+        Some(queue::step(self.as_queue()?, waiter, limit))
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {

@@ -429,7 +429,7 @@ impl Acquisition {
 
     /// Tries this slot, or a random one.
     fn acquire(&mut self, slot: Option<u16>, now: Tick) -> Step {
-        let slot = slot.unwrap_or_else(|| self.rng.any_slot(&self.wanted));
+        let slot = slot.unwrap_or_else(|| self.rng.any_slot(&self.wanted, self.queue.reserved()));
         let mut owner = self.rng.owner();
         if let Some(limit) = self.wanted.time_limit {
             owner = owner.with_time_limit(limit);

@@ -23,7 +23,7 @@ impl Acquisition {
             limit = Duration::ZERO;
         }
 
-        self.ask(Call::Wait(waiter, self.wanted.demand(), limit), now)
+        self.ask(Call::Wait(waiter, limit), now)
     }
 
     /// Makes the waiter ask for its place in the queue before it first sleeps there, at the cost of
@@ -41,7 +41,11 @@ impl Acquisition {
     pub(super) fn waiter(&mut self, now: Tick) -> Waiter {
         let claimant = &self.wanted.claimant;
         self.queue.join(|| Waiter {
-            id: self.rng.owner().inside(&self.wanted.outers),
+            id: self
+                .rng
+                .owner()
+                .inside(&self.wanted.outers)
+                .with_demand(self.wanted.demand()),
             key: self.wanted.key.clone(),
             host: claimant.host.clone(),
             pid: claimant.pid,
@@ -56,15 +60,17 @@ impl Acquisition {
             return self.give_up(now);
         }
 
-        let (rows, has_turn) = match step {
+        let (rows, may_try) = match step {
             QueueStep::Pause(length) => return self.pause_in_queue(length, NextCall::Queue, now),
             QueueStep::Looked {
                 rows,
                 place,
-                has_turn,
+                may_try,
+                reserved,
             } => {
+                self.queue.set_reserved(reserved);
                 self.queue.note_place(place);
-                (rows, has_turn)
+                (rows, may_try)
             }
         };
         if self.queue.has_intent() {
@@ -73,7 +79,7 @@ impl Acquisition {
 
         // A run that has stayed only because the server was settling has no time to wait for others.
         let has_time = self.own_wait_ends_at().is_none_or(|end| now < end);
-        let defers = !has_turn && has_time;
+        let defers = !may_try && has_time;
         self.queue.set_defers(defers);
         self.key.note_read(now);
         self.handle_rows(rows, defers, now)

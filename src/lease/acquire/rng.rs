@@ -39,12 +39,18 @@ impl AcquireRng {
     }
 
     /// Picks a slot without knowing the rows, at random so that concurrent hosts spread out.
-    pub(super) fn any_slot(&mut self, wanted: &Wanted) -> u16 {
-        self.free_slot(wanted, &[]).unwrap_or(0)
+    pub(super) fn any_slot(&mut self, wanted: &Wanted, reserved: &[u16]) -> u16 {
+        self.free_slot(wanted, &[], reserved).unwrap_or(0)
     }
 
-    /// Returns one of the wanted slots that are not taken.
-    pub(super) fn free_slot(&mut self, wanted: &Wanted, taken: &[Holder]) -> Option<u16> {
+    /// Returns one of the wanted slots that are not taken. It is a `reserved` one only if no other
+    /// is free.
+    pub(super) fn free_slot(
+        &mut self,
+        wanted: &Wanted,
+        taken: &[Holder],
+        reserved: &[u16],
+    ) -> Option<u16> {
         let all = match wanted.slot {
             Some(slot) => slot..slot + 1,
             None => wanted.terms.range(),
@@ -57,7 +63,11 @@ impl AcquireRng {
         } else {
             usize::MAX
         };
-        self.random.choice(Vec::from_iter(free.take(choices)))
+        let (for_others, for_us): (Vec<_>, Vec<_>) =
+            free.take(choices).partition(|slot| reserved.contains(slot));
+        self.random
+            .choice(for_us)
+            .or_else(|| self.random.choice(for_others))
     }
 }
 

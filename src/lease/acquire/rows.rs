@@ -52,8 +52,11 @@ impl Acquisition {
         }
 
         let is_closed = obstacles.iter().any(|row| closes_key(row, &terms));
-        let empty_slot = self.rng.free_slot(&self.wanted, &obstacles);
+        let reserved = self.queue.reserved();
+        let empty_slot = self.rng.free_slot(&self.wanted, &obstacles, reserved);
         let free_slot = if is_closed { None } else { empty_slot };
+        // Somebody else may have been quicker to take the slot that the queue had left for us.
+        let others_first = others_first || free_slot.is_some_and(|slot| reserved.contains(&slot));
         // The next attempt removes what an earlier one has left. Until then, no waiter can get that slot.
         let is_in_own_way = obstacles.iter().any(|row| self.stray_rows.is_own(row));
         let must_yield = others_first && !self.is_over(now) && intent.is_none() && !is_in_own_way;

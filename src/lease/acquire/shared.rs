@@ -94,10 +94,7 @@ impl Acquisition {
         }
         self.queue.set_intent(true);
         let waiter = self.waiter(now);
-        self.ask(
-            Call::Wait(waiter, self.wanted.demand(), Duration::ZERO),
-            now,
-        )
+        self.ask(Call::Wait(waiter, Duration::ZERO), now)
     }
 
     /// Pauses before the next poll. The writer must not sleep in the store's queue, because the

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Terms, TimeLimit, Ttl};
+use crate::lock::{Claimant, Demand, Grant, Holder, Key, Kind, Owner, Terms, TimeLimit, Ttl};
 use crate::records::{Condition, Mark};
 use crate::schedule::{ScheduledStart, SkipReason};
 use crate::store::StoreError;
-use crate::store::queue::Demand;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
@@ -58,9 +57,10 @@ impl Wanted {
     }
 
     pub(super) fn demand(&self) -> Demand {
-        Demand {
-            terms: self.terms,
-            slot: self.slot.filter(|_| self.terms.slots > 1),
+        match self.slot {
+            _ if self.terms.is_shared() => Demand::Shared,
+            Some(slot) if self.terms.slots > 1 => Demand::Slot(slot),
+            _ => Demand::AnySlot,
         }
     }
 

@@ -8,7 +8,7 @@ use super::store::{KvStore, settling};
 use crate::lock::{Holder, Key, Terms, Waiter};
 use crate::store::parts::{Locks, Waiters};
 use crate::store::queue::{
-    LookPlan, Pace, Queue, QueueStore, QueueView, WaiterAhead, Wake, wait_for_turn,
+    LookPlan, Pace, Queue, QueueStore, QueueView, WaiterAhead, Wake, wait_in_queue,
 };
 use crate::store::{Place, Result, Waited};
 
@@ -21,7 +21,7 @@ impl<C: KvBackend> Waiters for KvStore<C> {
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        wait_for_turn(self, waiter, limit)
+        wait_in_queue(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
@@ -96,7 +96,7 @@ impl<C: KvBackend> Waiters for Quorum<C> {
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        wait_for_turn(self, waiter, limit)
+        wait_in_queue(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {

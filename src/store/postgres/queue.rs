@@ -268,7 +268,7 @@ fn is_ahead_of(waiter: &Owner) -> String {
     format!("(place<(SELECT place FROM dblock.waiter WHERE waiter_id={id})) IS NOT FALSE")
 }
 
-/// Marks waiters that have missed their turn. One that is alive wakes up, and removes the mark.
+/// Marks waiters that are presumed dead. One that is alive wakes up, and removes the mark.
 fn pass_over(waiters: &[WaiterAhead]) -> String {
     format!(
         "UPDATE dblock.waiter SET backend=0 WHERE waiter_id IN (SELECT waiter_id FROM dblock.waiter \

@@ -13,7 +13,7 @@ use crate::lock::{
     Revocation, Token, Ttl, Waiter,
 };
 use crate::store::parts::{Admin, Link, Locks, Waiters};
-use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_for_turn};
+use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_in_queue};
 use crate::store::sql::{
     self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
     StatementResult, Success, Tables, holders, read_row,
@@ -434,7 +434,7 @@ impl Waiters for PostgresStore {
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        let waited = wait_for_turn(self, waiter, limit);
+        let waited = wait_in_queue(self, waiter, limit);
         // After a timeout, a program tries any free slot, even one that is being handed to the first
         // waiter.
         self.queue.yields_once = !self.queue.shared.has_seen_free_slot();

@@ -1,31 +1,33 @@
 //! The queue of a key, on all stores that have a server.
 //!
 //! A waiter takes one step after another: it sleeps, looks at the key and its queue, and asks the
-//! rule whether its turn has come. Being woken is only a hint to look. Nothing here grants or
-//! excludes: a waiter whose turn it is still has to acquire the key.
+//! rule whether it may try for a slot. Being woken is only a hint to look. Nothing here grants or
+//! excludes: a waiter that may try still has to acquire the key.
 //!
 //! | file | contents |
 //! |---|---|
 //! | this one | a waiter's step, and what it needs of a store |
-//! | `view.rs` | what a waiter wants, and what it sees |
-//! | `turn.rs` | whose turn it is |
+//! | `view.rs` | what a waiter sees |
+//! | `vacancy.rs` | what the key has room for |
+//! | `rule.rs` | whether a waiter may try for a slot |
 //! | `timers.rs` | how often a waiter looks, and how long the others wait for it |
 
+mod rule;
 #[cfg(test)]
 mod tests;
 mod timers;
-mod turn;
+mod vacancy;
 mod view;
 
 use std::time::Duration;
 
-use self::turn::{Memory, Verdict};
-use crate::lock::{Holder, Owner, State, Terms, Waiter};
+use self::rule::{Rivals, Verdict};
+use self::vacancy::Vacancy;
+use crate::lock::{Demand, Holder, Owner, State, Terms, Waiter};
 use crate::store::{Place, Result, Turn, Waited};
 use crate::system::clock::{self, Tick};
 
 pub(crate) use timers::{POLL, POLL_OUTSIDE_QUEUE, poll_by_place};
-pub(crate) use view::Demand;
 pub(super) use {
     timers::{FRONT, HEARTBEAT, SHORT_SLEEP},
     view::{Pace, QueueView, WaiterAhead, Wake},
@@ -68,7 +70,9 @@ pub(crate) enum QueueStep {
         /// `None` if the account may not see the queue.
         place: Option<Place>,
         /// Whether the waiter may try for a free slot.
-        has_turn: bool,
+        may_try: bool,
+        /// The slots that it should not pick, because somebody ahead is waiting for them.
+        reserved: Vec<u16>,
     },
     /// The store cannot wake the waiter, which has to come back after this time.
     Pause(Duration),
@@ -77,12 +81,12 @@ pub(crate) enum QueueStep {
 /// A client's state in the queue for its key.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    /// The terms of the latest attempt, for [`wait_for_turn`], which is not told them.
+    /// The terms of the latest attempt. A waiter's id does not say how many slots there are.
     pub terms: Terms,
     waiter: Option<Owner>,
     renewed_at: Option<Tick>,
     last_look: Option<LastLook>,
-    memory: Memory,
+    rivals: Rivals,
     /// When the waiter last moved up or found a slot free. Polls are frequent soon after that.
     moved_at: Option<Tick>,
     /// The number of sleeps in a row that ended early, although nothing had changed.
@@ -107,7 +111,7 @@ enum Next {
 }
 
 impl Queue {
-    /// Ends the wait. Returns the waiters ahead that have missed their turn. The store takes them out
+    /// Ends the wait. Returns the waiters ahead that are presumed dead. The store takes them out
     /// of the queue, so that the next waiter does not wait for them again.
     pub(super) fn leave(&mut self) -> Vec<WaiterAhead> {
         let last_look = self.last_look.take();
@@ -130,24 +134,24 @@ impl Queue {
         }
     }
 
-    fn plan(&mut self, demand: &Demand, limit: Duration, now: Tick) -> Next {
+    fn plan(&mut self, demand: Demand, limit: Duration, now: Tick) -> Next {
         let has_paused = std::mem::take(&mut self.has_paused);
         let Some(last) = &self.last_look else {
             return Next::Look(LookPlan::JOIN);
         };
         let view = &last.view;
 
-        // While a waiter defers, each renewal tells those behind it that it wants the free slot.
+        // While a waiter defers, each renewal tells those behind it that it is alive.
         let defers = matches!(last.verdict, Verdict::Defer(_));
         let is_heartbeat_due = self.renewed_at.is_none_or(|at| now - at >= HEARTBEAT);
         let renews = defers || is_heartbeat_due || view.needs_renewal;
 
+        let longest = timers::between_looks(view, demand).min(limit);
         let sleep = match last.verdict {
             _ if has_paused => Duration::ZERO,
-            Verdict::Sleep(length) | Verdict::Defer(length) => length,
-            Verdict::Try { .. } => timers::between_looks(view, demand),
+            Verdict::Defer(time_left) => longest.min(timers::while_deferring(view)).min(time_left),
+            Verdict::Sleep | Verdict::Try { .. } => longest,
         };
-        let sleep = sleep.min(limit);
 
         // A sleep that keeps ending at once would be a busy loop.
         let can_sleep = self.spurious_wakeups < 2
@@ -166,14 +170,11 @@ impl Queue {
     fn looked(
         &mut self,
         mut view: QueueView,
-        demand: &Demand,
+        demand: Demand,
         plan: LookPlan,
         begun: Tick,
         now: Tick,
     ) -> QueueStep {
-        if self.renewed_at.is_none() {
-            self.memory = Memory::at_arrival(begun);
-        }
         if plan.renews {
             self.renewed_at = Some(begun);
         }
@@ -194,10 +195,17 @@ impl Queue {
         let had_free_slot = self.has_seen_free_slot();
         // The waiters ahead may have fallen asleep while they were further back.
         let before = self.last_look.take().map(|look| look.view);
-        let grace = timers::grace(&view, demand)
-            .max(timers::grace(before.as_ref().unwrap_or(&view), demand))
+        let earlier_patience = timers::patience(before.as_ref().unwrap_or(&view), demand);
+        let mut patience = timers::patience(&view, demand);
+        patience.for_first_sign = patience
+            .for_first_sign
+            .max(earlier_patience.for_first_sign)
             .max(time_to_reconnect);
-        let verdict = turn::decide(&view, demand, &mut self.memory, grace, now);
+
+        let vacancy = Vacancy::of(&view.rows, self.terms.slots);
+        let verdict = self
+            .rivals
+            .decide(demand, &view.ahead, vacancy, patience, now);
 
         let has_moved_up = match &before {
             Some(before) => view.ahead.len() < before.ahead.len(),
@@ -217,7 +225,8 @@ impl Queue {
         let step = QueueStep::Looked {
             rows: view.rows.clone(),
             place: view.place,
-            has_turn: matches!(verdict, Verdict::Try { .. }),
+            may_try: matches!(verdict, Verdict::Try { .. }),
+            reserved: reserved_slots(&view.ahead, &verdict),
         };
         self.last_look = Some(LastLook { view, verdict });
         step
@@ -227,13 +236,13 @@ impl Queue {
     fn failed(&mut self) {
         self.has_failed = true;
         self.last_look = None;
-        self.memory = Memory::default();
+        self.rivals = Rivals::default();
     }
 
     pub(super) fn has_seen_free_slot(&self) -> bool {
         self.last_look
             .as_ref()
-            .is_some_and(|look| !matches!(look.verdict, Verdict::Sleep(_)))
+            .is_some_and(|look| look.verdict != Verdict::Sleep)
     }
 
     fn is_far(&self) -> bool {
@@ -241,14 +250,24 @@ impl Queue {
     }
 }
 
+/// Returns the slots that living waiters ahead have asked for by number.
+fn reserved_slots(ahead: &[WaiterAhead], verdict: &Verdict) -> Vec<u16> {
+    let overtaken = match verdict {
+        Verdict::Try { overtaken } => overtaken.as_slice(),
+        Verdict::Sleep | Verdict::Defer(_) => &[],
+    };
+    let living = ahead.iter().filter(|waiter| !overtaken.contains(waiter));
+    living.filter_map(|waiter| waiter.demand().slot()).collect()
+}
+
 /// Takes one step in the queue, and sleeps for at most `limit`. The first step joins the queue, and
 /// returns at once.
 pub(super) fn step(
     store: &mut dyn QueueStore,
     waiter: &Waiter,
-    demand: &Demand,
     limit: Duration,
 ) -> Result<QueueStep> {
+    let demand = waiter.id.demand().unwrap_or_default();
     let queue = store.queue();
     if queue.waiter.as_ref() != Some(&waiter.id) {
         queue.leave();
@@ -278,24 +297,22 @@ pub(super) fn step(
 }
 
 /// See [`Store::wait`](super::Store::wait), which programs call. dblock itself takes single steps.
-pub(super) fn wait_for_turn(
+pub(super) fn wait_in_queue(
     store: &mut dyn QueueStore,
     waiter: &Waiter,
     limit: Duration,
 ) -> Result<Waited> {
-    let demand = Demand {
-        terms: store.queue().terms,
-        slot: None,
-    };
+    let terms = store.queue().terms;
     let mut end = clock::now() + limit;
 
     loop {
-        let (rows, place, has_turn) = match step(store, waiter, &demand, end - clock::now())? {
+        let (rows, place, may_try) = match step(store, waiter, end - clock::now())? {
             QueueStep::Looked {
                 rows,
                 place,
-                has_turn,
-            } => (rows, place, has_turn),
+                may_try,
+                ..
+            } => (rows, place, may_try),
             QueueStep::Pause(length) => {
                 // Nothing can cancel this pause, so it is short, and the last one of the call.
                 clock::pause(length.min(POLL));
@@ -306,8 +323,8 @@ pub(super) fn wait_for_turn(
 
         let is_served = rows
             .iter()
-            .any(|row| row.state == State::Done && row.excludes(&demand.terms));
-        let turn = if has_turn || is_served {
+            .any(|row| row.state == State::Done && row.excludes(&terms));
+        let turn = if may_try || is_served {
             Turn::Look
         } else if store.queue().is_far() {
             store.disconnect();

@@ -1,11 +1,35 @@
 //! How often a waiter looks, and how long the others wait for it. Pure.
 //!
 //! Even a waiter that the server wakes has to look by itself. Nothing wakes it when a host loses
-//! power, or a waiter ahead is stopped.
+//! power, when a waiter ahead is stopped, or when a slot is released that the first waiter does not
+//! want.
+//!
+//! # An example
+//!
+//! On PostgreSQL, 25 waiters are ahead of C. A, the first, has been stopped. B is the last of them,
+//! and all between are stopped too. The holder releases the key at 0 s, which wakes only A.
+//!
+//! | time | what happens |
+//! |---|---|
+//! | 0.1 s | C happens to look. With 25 ahead, it looks every 0.4 s × √25 = 2 s. Nobody ahead sleeps longer, so C gives them those 2 s and the [`MARGIN`], until 3.35 s |
+//! | 1.9 s | B looks, and gives those ahead of it until about 5.1 s. It renews its entry now, and after each further look |
+//! | 2.1 s | C sees that renewal, and extends B's time by 3.25 s. It does so again at 5.35 s at the latest |
+//! | 3.35 s | The stopped waiters have run out of C's patience, but B has not, so C goes on deferring |
+//! | 5.1 s | B takes the key, and removes the stopped waiters from the queue |
+//!
+//! The order thus rests on two inequalities, which the tests check for every place:
+//!
+//! 1. A waiter's first deadline for a rival is later than the end of the rival's sleep.
+//! 2. Each further deadline is later than the rival's next renewal.
+//!
+//! The square root is a compromise. With one sleep for all, n waiters would send n looks in that
+//! time; now they send about 5√n a second. With a sleep in proportion to the place, a hundred dead
+//! waiters would hold up the next one for over a minute.
 
 use std::time::Duration;
 
-use super::view::{Demand, Pace, QueueView, Wake};
+use super::view::{Pace, QueueView, Wake};
+use crate::lock::Demand;
 
 /// A waiter renews its entry before a sleep if the entry is this old. Together with
 /// [`LONG_SLEEP`], that stays below [`WAITER_FORGOTTEN`](crate::store::WAITER_FORGOTTEN).
@@ -23,79 +47,75 @@ pub(crate) const POLL_OUTSIDE_QUEUE: Duration = Duration::from_millis(3200);
 /// The shortest pause, for each place in the queue.
 const QUICK_POLL: Duration = Duration::from_millis(80);
 
-/// The time for a look and a claim, on a busy host or across a slow network.
+/// The time for a look and a renewal, on a busy host or across a slow network.
 pub(super) const MARGIN: Duration = Duration::from_millis(1250);
-/// How long a newcomer with `--slot-by` leaves its free slot to claims that may be for other slots.
-pub(super) const NEWCOMER_PATIENCE: Duration = Duration::from_millis(4200);
 /// Covers the longest pause after an error, and a login.
 pub(super) const RECONNECTING: Duration = Duration::from_secs(5);
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Returns the longest sleep while no slot is free, if `rivals` of those ahead may want the same.
-pub(super) fn while_taken(view: &QueueView, demand: &Demand, rivals: usize) -> Duration {
-    // A release wakes the first waiter of the key, and not the first for its slot.
-    if rivals == 0 && !view.ahead.is_empty() && !view.is_far {
-        return POLL / 2;
-    }
-    between_looks(view, demand)
+/// How long a waiter waits for a sign of life from a rival.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Patience {
+    /// From the moment when it first sees the free slot.
+    pub for_first_sign: Duration,
+    /// From each renewal that it sees.
+    pub for_next_sign: Duration,
 }
 
-pub(super) fn between_looks(view: &QueueView, demand: &Demand) -> Duration {
-    let ahead = view.ahead.len();
-    let by_place = Duration::from_millis(400)
-        .mul_f64((ahead as f64).sqrt())
-        .clamp(SECOND, HEARTBEAT);
+/// Returns the patience of a waiter. It goes by the place and not by the waiter's own sleep, which
+/// its demand may have shortened.
+pub(super) fn patience(view: &QueueView, demand: Demand) -> Patience {
+    let mut longest_sleep = while_deferring(view);
+    // In a mixed queue, the first waiter for a slot may be far back, where nothing wakes it. It
+    // notices the slot after one pause, and renews after a second one. Pauses vary by a quarter.
+    if let Wake::Polls(pause) = view.wake
+        && view.has_other_demand_than(demand)
+    {
+        longest_sleep = (pause + longest_sleep) * 5 / 4;
+    }
 
-    match view.pace {
+    Patience {
+        for_first_sign: longest_sleep + MARGIN,
+        for_next_sign: while_deferring(view) + MARGIN,
+    }
+}
+
+/// Returns the longest sleep of a waiter.
+pub(super) fn between_looks(view: &QueueView, demand: Demand) -> Duration {
+    let usual = match view.pace {
         // Its pause is a matter of `between_polls`.
-        _ if view.is_far => LONG_SLEEP,
-        // Wherever it stands, it may be the first that wants its slot, and nobody wakes it for that.
-        _ if demand.slot.is_some() && ahead > 0 => by_place.min(2 * SECOND),
-        Pace::ByPlace if ahead == 0 => 2 * SECOND,
-        Pace::ByPlace => by_place,
-        Pace::Front if ahead == 0 => 3 * SECOND,
-        Pace::Front => SHORT_SLEEP,
+        _ if view.is_far => return LONG_SLEEP,
         Pace::Back => LONG_SLEEP,
-    }
-}
-
-/// Returns the time in which each connected waiter ahead notices a free slot, and claims it.
-pub(super) fn grace(view: &QueueView, demand: &Demand) -> Duration {
-    time_to_notice(view, demand) + MARGIN
-}
-
-fn time_to_notice(view: &QueueView, demand: &Demand) -> Duration {
-    let between_looks = between_looks(view, demand);
-    if view.is_far || view.pace == Pace::Back {
-        between_looks.min(SHORT_SLEEP)
-    } else {
-        between_looks
-    }
-}
-
-/// Returns the longest sleep of a waiter that leaves a free slot to those ahead, of whom `claims`
-/// have claimed it. In a long queue, faster looks would overload the server just when it has to grant.
-pub(super) fn between_claims(view: &QueueView, demand: &Demand, claims: usize) -> Duration {
-    let usual = time_to_notice(view, demand);
-    if demand.slot.is_none() || view.is_far {
-        return usual;
-    }
-
-    // A heartbeat of a waiter for another slot looks like a claim. Real claims are repeated quickly,
-    // so that it can lapse soon.
-    let quick = Duration::from_millis(300) + times(Duration::from_millis(40), claims as u64);
-    quick.min(usual)
-}
-
-/// Returns how long a claim counts unless it is repeated.
-pub(super) fn claim_lasts(view: &QueueView, demand: &Demand, claims: usize) -> Duration {
-    let margin = if demand.slot.is_some() {
-        MARGIN / 2
-    } else {
-        MARGIN
+        Pace::ByPlace | Pace::Front => while_deferring(view),
     };
-    between_claims(view, demand, claims) + margin
+
+    // A release wakes the first waiter of the key, and not the first that can use the slot.
+    if demand.slot().is_some() && !view.ahead.is_empty() {
+        by_place(view).min(2 * SECOND)
+    } else if view.has_other_demand_than(demand) {
+        usual.min(SHORT_SLEEP)
+    } else {
+        usual
+    }
+}
+
+/// Returns the longest sleep of a waiter that leaves a free slot to its rivals. In a long queue,
+/// faster looks would overload the server just when it has to grant.
+pub(super) fn while_deferring(view: &QueueView) -> Duration {
+    match view.pace {
+        _ if view.is_far => SHORT_SLEEP,
+        Pace::ByPlace if view.ahead.is_empty() => 2 * SECOND,
+        Pace::ByPlace => by_place(view),
+        Pace::Front if view.ahead.is_empty() => 3 * SECOND,
+        Pace::Front | Pace::Back => SHORT_SLEEP,
+    }
+}
+
+fn by_place(view: &QueueView) -> Duration {
+    Duration::from_millis(400)
+        .mul_f64((view.ahead.len() as f64).sqrt())
+        .clamp(SECOND, HEARTBEAT)
 }
 
 /// Returns the pause of a waiter that does not sleep on the server. It grows with the time since

@@ -1,48 +1,9 @@
-//! What a waiter wants, and what it sees. Pure.
+//! What a waiter sees. Pure.
 
 use std::time::Duration;
 
-use crate::lock::{Holder, Owner, State, Terms};
+use crate::lock::{Demand, Holder, Owner};
 use crate::store::Place;
-
-/// What a waiter waits for. The queue does not store this, so no waiter knows it of the others.
-#[derive(Clone, Copy, Debug, Default, Hash)]
-pub(crate) struct Demand {
-    pub(crate) terms: Terms,
-    /// The slot of `--slot-by`.
-    pub(crate) slot: Option<u16>,
-}
-
-impl Demand {
-    /// Returns for how many waiters like this one the key has room now.
-    pub(super) fn free_slots(&self, rows: &[Holder]) -> usize {
-        let is_closed = |row: &Holder| {
-            row.state == State::Blocked || (row.is_intent() && row.state.takes_slot())
-        };
-        if rows.iter().any(is_closed) {
-            return 0;
-        }
-
-        let (readers, writers): (Vec<_>, Vec<_>) = rows
-            .iter()
-            .filter(|row| row.state.takes_slot())
-            .partition(|row| row.is_shared());
-
-        if self.terms.is_shared() {
-            // A writer may be ahead, so readers go in one by one. Each wakes the next.
-            let has_room = writers.is_empty() && readers.len() < self.terms.range().len();
-            return has_room.into();
-        }
-        if !readers.is_empty() {
-            // One writer may declare its intent.
-            return 1;
-        }
-        match self.slot {
-            Some(slot) => writers.iter().all(|row| row.grant.slot != slot).into(),
-            None => usize::from(self.terms.slots).saturating_sub(writers.len()),
-        }
-    }
-}
 
 /// The key and its queue as one waiter sees them.
 #[derive(Clone, Debug)]
@@ -68,6 +29,11 @@ impl QueueView {
             [self, other].map(|view| view.rows.iter().map(|row| (&row.grant, row.state)));
         self.place != other.place || own_rows.ne(other_rows)
     }
+
+    /// Returns whether somebody ahead wants something else, and so may leave a slot to this waiter.
+    pub(super) fn has_other_demand_than(&self, demand: Demand) -> bool {
+        self.ahead.iter().any(|waiter| waiter.demand() != demand)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +43,12 @@ pub(in crate::store) struct WaiterAhead {
     pub version: u64,
     /// Whether the server has lost the waiter's connection.
     pub is_disconnected: bool,
+}
+
+impl WaiterAhead {
+    pub(super) fn demand(&self) -> Demand {
+        self.id.demand().unwrap_or_default()
+    }
 }
 
 /// How a waiter learns of a change.

@@ -2,8 +2,8 @@
 
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
-use super::hosts::Pairing;
-use crate::support::assert_promise;
+use super::hosts::{Pairing, Store};
+use crate::support::{assert_in_time, assert_promise};
 
 /// A job that runs until it is stopped.
 const ENDLESS: &str = "echo $$; exec sleep 60";
@@ -21,18 +21,25 @@ pub(super) fn a_waiter_is_served(pairing: Pairing) {
     });
 }
 
+/// From 0.2.8 on, they also keep their order. Tokens show it, because they rise with each grant.
 pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
     pairing.both_ways(|first, second| {
         let holder = first.call("run -k k -t 60s").hold("exec sleep 60");
         let mut waiters = Vec::new();
         for host in [first, second, second, first, first, second] {
-            waiters.push(host.call("run -k k -t 60s --wait -- sleep 0.2").start());
+            let waiter = host.call("run -k k -t 60s --wait");
+            waiters.push(waiter.job("sleep 0.2; echo $DBLOCK_TOKEN").start());
             first.await_waiters("k", waiters.len());
         }
 
         holder.signal(SIGTERM);
+        let mut tokens: Vec<u64> = Vec::new();
         for waiter in waiters {
-            waiter.wait().code(0);
+            let output = waiter.wait().code(0);
+            tokens.push(output.text().trim().parse().expect("a token"));
+        }
+        if pairing.release == "023e17b7" && pairing.store != Store::Sqlite {
+            assert_in_time!(tokens.is_sorted(), "{tokens:?}");
         }
     });
 }

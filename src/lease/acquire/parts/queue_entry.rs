@@ -15,6 +15,8 @@ pub(crate) struct QueueEntry {
     needs_place: bool,
     /// Whether the queue has last said that a free slot is for those ahead.
     defers: bool,
+    /// The slots that those ahead are waiting for, as of the last step in the queue.
+    reserved: Vec<u16>,
     /// Whether another waiter on this host may end our pause.
     may_be_woken: bool,
     /// How often the key was found busy.
@@ -41,6 +43,7 @@ impl QueueEntry {
 
     pub(crate) fn yield_again(&mut self) {
         self.yields = true;
+        self.reserved.clear();
     }
 
     pub(crate) fn defers(&self) -> bool {
@@ -49,6 +52,14 @@ impl QueueEntry {
 
     pub(crate) fn set_defers(&mut self, defers: bool) {
         self.defers = defers;
+    }
+
+    pub(crate) fn reserved(&self) -> &[u16] {
+        &self.reserved
+    }
+
+    pub(crate) fn set_reserved(&mut self, slots: Vec<u16>) {
+        self.reserved = slots;
     }
 
     /// Returns the entry, which `new_waiter` makes the first time.

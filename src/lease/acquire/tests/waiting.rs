@@ -1,6 +1,8 @@
 //! Queueing and backoff while a key is busy.
 
 use super::*;
+use crate::lock::Demand;
+use crate::store::queue::QueueStep;
 
 #[test]
 fn without_a_wait_busy_is_final() {
@@ -212,4 +214,35 @@ fn a_poll_that_finds_the_key_free_leads_to_an_attempt() {
     assert!(matches!(machine.timer(now), Step::Ask(Call::Look(_))));
     let step = machine.answer(now, Reply::Looked(Ok(Vec::new())), now);
     request(step);
+}
+
+#[test]
+fn a_waiter_for_any_slot_leaves_a_reserved_one_even_after_a_lost_race() {
+    let taken = |taken: &[u16]| Vec::from_iter(taken.iter().map(|it| beside(State::Held, *it, 3)));
+
+    for seed in 0..20 {
+        let wanted = Wanted {
+            terms: slots(3),
+            ..wanted(WaitLimit::Forever)
+        };
+        let (mut machine, _) = Acquisition::begin(wanted, AcquireRng::with_seed(seed), at(0));
+        let busy = |slots| Reply::Acquired(Ok(Acquired::Busy(taken(slots))));
+        let Step::Ask(Call::Wait(waiter, _)) = machine.answer(at(0), busy(&[0, 1, 2]), at(0))
+        else {
+            panic!("it does not wait");
+        };
+        assert_eq!(waiter.id.demand(), Some(Demand::AnySlot));
+
+        let step = QueueStep::Looked {
+            rows: taken(&[2]),
+            place: None,
+            may_try: true,
+            reserved: vec![0],
+        };
+        let attempt = request(machine.answer(at(0), Reply::Queued(Ok(step)), at(1)));
+        assert_eq!((attempt.slot, attempt.owner.demand()), (1, None));
+
+        let step = machine.answer(at(1), busy(&[1, 2]), at(2));
+        assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
+    }
 }

@@ -19,7 +19,7 @@ use crate::lock::{
 };
 use crate::store::parts::{Admin, Link, Locks, Waiters};
 use crate::store::phrases::RUN_INIT;
-use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_for_turn};
+use crate::store::queue::{LookPlan, Queue, QueueStore, QueueView, wait_in_queue};
 use crate::store::sql::{
     self, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, StatementResult,
     Tables, holders, read_row,
@@ -245,7 +245,7 @@ impl Waiters for MysqlStore {
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        wait_for_turn(self, waiter, limit)
+        wait_in_queue(self, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {

@@ -15,7 +15,7 @@ use crate::support::{PASSWORD, assert_in_time, cleanup, soak, wait};
 
 /// How long a key may lie free, and how long behind dead waiters.
 pub(super) const SOON: Duration = Duration::from_secs(5);
-pub(super) const AFTER_A_GRACE: Duration = Duration::from_secs(10);
+pub(super) const AFTER_THE_DEAD: Duration = Duration::from_secs(10);
 
 /// A round trip to another region.
 pub(super) const DISTANT: Duration = Duration::from_millis(40);
@@ -24,6 +24,29 @@ pub(super) struct Line<'a> {
     pub(super) host: &'a Host,
     latency: Duration,
     files: TempDir,
+}
+
+/// What a waiter's job has noted.
+pub(super) struct Run {
+    pub(super) number: u64,
+    start: SystemTime,
+    end: SystemTime,
+}
+
+impl Run {
+    fn read(line: &str) -> Self {
+        let fields: Vec<u64> = line.split(' ').flat_map(str::parse).collect();
+        let [start, end] = [1, 2].map(|at| UNIX_EPOCH + Duration::from_millis(fields[at]));
+        Self {
+            number: fields[0],
+            start,
+            end,
+        }
+    }
+
+    pub(super) fn delay_after(&self, moment: SystemTime) -> Duration {
+        self.start.duration_since(moment).unwrap_or_default()
+    }
 }
 
 /// A dblock with a network link of its own.
@@ -109,6 +132,20 @@ impl<'a> Line<'a> {
             .collect()
     }
 
+    /// Waits until these waiters have run, and returns the runs since the last call in order of
+    /// their ends.
+    #[track_caller]
+    pub(super) fn await_runs(&self, waiters: Vec<Caller>) -> Vec<Run> {
+        for waiter in waiters {
+            waiter.dblock.wait_within(Duration::from_secs(120)).code(0);
+        }
+
+        let file = self.files.path().join("runs");
+        let runs = fs::read_to_string(&file).expect("a job has run");
+        fs::remove_file(file).expect("it is there");
+        runs.lines().map(Run::read).collect()
+    }
+
     /// Checks that the waiters run in this order. The first has to start within `limit` of the moment
     /// when the key was `freed`, and each other one soon after the last.
     #[track_caller]
@@ -119,20 +156,13 @@ impl<'a> Line<'a> {
         freed: SystemTime,
         limit: Duration,
     ) {
-        for waiter in waiters {
-            waiter.dblock.wait_within(Duration::from_secs(120)).code(0);
-        }
-
         let mut numbers = Vec::new();
         let mut gaps = Vec::new();
         let mut free_since = freed;
-        let runs = fs::read_to_string(self.files.path().join("runs")).expect("a job has run");
-        for line in runs.lines() {
-            let fields: Vec<u64> = line.split(' ').flat_map(str::parse).collect();
-            let [start, end] = [1, 2].map(|at| UNIX_EPOCH + Duration::from_millis(fields[at]));
-            numbers.push(fields[0]);
-            gaps.push(start.duration_since(free_since).unwrap_or_default());
-            free_since = end;
+        for run in self.await_runs(waiters) {
+            numbers.push(run.number);
+            gaps.push(run.delay_after(free_since));
+            free_since = run.end;
         }
 
         // A waiter that gets no processor for seconds is rightly taken for dead.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use dblock::lock::{Key, State};
 use dblock::store::{StoreError, WAITER_FORGOTTEN};
 
-use super::line::{AFTER_A_GRACE, Line, SOON, on_each_server};
+use super::line::{AFTER_THE_DEAD, Line, SOON, on_each_server};
 use super::{await_waiters, waiting};
 use crate::support::redis::Redis;
 use crate::support::store::TestStore;
@@ -49,7 +49,7 @@ fn an_intent_lasts_as_long_as_its_writer(line: &Line) {
 
     let _link = writer.lose_power();
     let expiry = SystemTime::now() + Duration::from_secs(10);
-    line.assert_served(vec![later_reader], &[2], expiry, AFTER_A_GRACE);
+    line.assert_served(vec![later_reader], &[2], expiry, AFTER_THE_DEAD);
 }
 
 /// MySQL ends such a session after 120 s, and ZooKeeper after 10 s. A reading of ZooKeeper's clock

@@ -4,6 +4,7 @@
 //! `DBLOCK_TEST_SECONDS` scales the number of waiters and the length of the tests for
 //! `tests/soak`.
 
+mod demands;
 mod far;
 mod line;
 mod load;

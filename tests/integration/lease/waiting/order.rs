@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use mysql::prelude::Queryable as _;
 use nix::sys::signal::Signal::{SIGCONT, SIGSTOP};
 
-use super::line::{AFTER_A_GRACE, DISTANT, Line, SOON, on_each_server};
+use super::line::{AFTER_THE_DEAD, DISTANT, Line, SOON, on_each_server};
 use crate::compat::hosts::Store;
 use crate::support::{PASSWORD, assert_in_time, wait};
 
@@ -25,7 +25,7 @@ fn timing_the_living_keep_their_order(line: &Line) {
     }
     living[0].link.cut();
 
-    line.assert_served(living, &[3, 4, 5, 6], holder.stop(), AFTER_A_GRACE);
+    line.assert_served(living, &[3, 4, 5, 6], holder.stop(), AFTER_THE_DEAD);
 }
 
 fn a_waiter_whose_time_is_up_takes_a_free_key(line: &Line) {
@@ -65,7 +65,7 @@ fn timing_five_killed_waiters_cost_under_four_seconds_on_redis() {
 }
 
 #[test]
-fn timing_killed_waiters_cost_no_grace_on_mariadb() {
+fn timing_killed_waiters_cost_no_time_on_mariadb() {
     Store::MariaDb.with_host(|host| {
         let line = Line::new(host, Duration::ZERO);
         let holder = line.hold("");

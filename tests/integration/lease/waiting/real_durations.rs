@@ -6,7 +6,8 @@ use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal::SIGSTOP;
 
-use super::line::{AFTER_A_GRACE, Caller, DISTANT, Line, SOON, on_each_server};
+use super::demands;
+use super::line::{AFTER_THE_DEAD, Caller, DISTANT, Line, SOON, on_each_server};
 
 macro_rules! near_and_distant {
     ($($test:ident),+ $(,)?) => {
@@ -32,8 +33,12 @@ near_and_distant!(
     with_a_holder_that_dies_in_silence,
     with_a_dead_holder_that_is_force_released,
     a_newcomer_gets_its_own_slot,
+    with_several_waiters_for_each_slot,
+    with_waiters_for_one_slot_and_for_any,
+    with_readers,
 );
 
+const LONG_WAIT: Duration = Duration::from_secs(60);
 const ALL: &[u64] = &[1, 2, 3, 4, 5];
 
 /// Lets waiters arrive seconds apart, and returns when the last has waited for over a minute.
@@ -43,7 +48,7 @@ fn wait_long(line: &Line, count: usize, options: &str) -> Vec<Caller> {
         waiters.push(line.join(number, options));
         sleep(Duration::from_millis(2300));
     }
-    sleep(Duration::from_secs(60));
+    sleep(LONG_WAIT);
     waiters
 }
 
@@ -94,7 +99,7 @@ fn with_a_waiter_that_dies_in_silence(line: &Line) {
     let holder = line.hold("");
     let mut waiters = wait_long(line, 5, "");
     let _link = waiters.remove(0).lose_power();
-    line.assert_served(waiters, &ALL[1..], holder.stop(), AFTER_A_GRACE);
+    line.assert_served(waiters, &ALL[1..], holder.stop(), AFTER_THE_DEAD);
 }
 
 fn behind_five_stopped_waiters(line: &Line) {
@@ -104,7 +109,7 @@ fn behind_five_stopped_waiters(line: &Line) {
     for waiter in &stopped {
         waiter.dblock.signal(SIGSTOP);
     }
-    line.assert_served(living, &[6, 7, 8, 9, 10], holder.stop(), AFTER_A_GRACE);
+    line.assert_served(living, &[6, 7, 8, 9, 10], holder.stop(), AFTER_THE_DEAD);
 }
 
 fn with_a_holder_that_dies_in_silence(line: &Line) {
@@ -135,4 +140,16 @@ fn a_newcomer_gets_its_own_slot(line: &Line) {
     let arrived = SystemTime::now();
     let newcomer = line.start(11, "--slots 2 --slot-by d");
     line.assert_served(vec![newcomer], &[11], arrived, SOON);
+}
+
+fn with_several_waiters_for_each_slot(line: &Line) {
+    demands::several_for_each_slot(line, LONG_WAIT);
+}
+
+fn with_waiters_for_one_slot_and_for_any(line: &Line) {
+    demands::both_kinds(line, LONG_WAIT);
+}
+
+fn with_readers(line: &Line) {
+    demands::readers(line, LONG_WAIT);
 }
