@@ -49,6 +49,8 @@ pub(super) struct ReconnectingClient {
     early_error: Option<StoreError>,
     /// Whether the connection holds a key's user-level lock, which the next waiter sleeps on.
     has_queue_lock: bool,
+    /// Whether a waiter has told this connection to keep its sleeps out of the slow query log.
+    pub(super) hides_sleeps: bool,
     /// Whether the packet in progress sets [`WAITER_IDLE_SECONDS`].
     is_waiting: bool,
     /// After such a packet, the time until which the connection can be relied on.
@@ -82,6 +84,7 @@ impl ReconnectingClient {
             open: None,
             early_error: None,
             has_queue_lock: false,
+            hides_sleeps: false,
             is_waiting: false,
             usable_until: None,
             lacks: Lacks::default(),
@@ -434,6 +437,7 @@ impl SqlClient for ReconnectingClient {
     fn disconnect(&mut self) {
         self.open = None;
         self.has_queue_lock = false;
+        self.hides_sleeps = false;
         // The next connection may be to another server.
         self.reads_replica_until = None;
         self.lacks.read_only = false;

@@ -49,6 +49,8 @@ pub(super) struct MysqlQueue {
     /// Whether the server has user-level locks that all waiters share, as far as is known.
     has_locks: bool,
     failed_sleeps: u32,
+    /// Whether the server accepts [`statements::HIDE_SLEEPS`], as far as is known.
+    may_hide_sleeps: bool,
     /// The kind of the requested lease.
     kind: Kind,
     /// Whether the account may see the waiters, and so can yield to them.
@@ -77,6 +79,8 @@ struct Position {
     was_bypassed: bool,
     /// The waiters near the front that may be pausing without a connection.
     disconnected: Vec<String>,
+    /// Whether a session has accepted [`statements::HIDE_SLEEPS`].
+    has_hidden_sleeps: bool,
 }
 
 /// The parts of a look that it can do without if the server refuses them.
@@ -92,6 +96,7 @@ struct LookHandles {
     locks: Option<Handle>,
     /// Whether the statement with the locks sleeps.
     sleeps: bool,
+    hiding: Option<Handle>,
     renewal: Option<Handle>,
     connected: Option<Handle>,
     select: Handle,
@@ -104,6 +109,7 @@ impl MysqlQueue {
             is_ordered,
             has_locks: is_ordered,
             failed_sleeps: 0,
+            may_hide_sleeps: true,
             kind: Kind::Acquire,
             sees_waiters: true,
             waiter: None,
@@ -152,6 +158,9 @@ impl MysqlQueue {
         if self.has_locks {
             statements.push(statements::release_waiter_lock(own, lacks));
         }
+        if self.position.has_hidden_sleeps && self.may_hide_sleeps {
+            statements.push(statements::LOG_AGAIN.to_owned());
+        }
         statements
     }
 
@@ -182,7 +191,10 @@ impl MysqlQueue {
         waiter: &Waiter,
         plan: LookPlan,
     ) -> Result<QueueView> {
-        self.waiter = Some(waiter.id.clone());
+        if self.waiter.replace(waiter.id.clone()).is_none() {
+            // The end of an earlier wait has undone it.
+            client.hides_sleeps = false;
+        }
         let mut parts = Parts {
             uses_locks: self.can_sleep(client) && !self.position.is_far_back,
             renews: plan.renews && !self.position.is_unlisted,
@@ -206,6 +218,15 @@ impl MysqlQueue {
             let Some(mut exchange) = sent else {
                 continue;
             };
+
+            if let Some(hiding) = handles.hiding {
+                if exchange.failed_at(hiding).is_some() {
+                    self.may_hide_sleeps = false;
+                    continue;
+                }
+                client.hides_sleeps = exchange.error.is_none();
+                self.position.has_hidden_sleeps |= exchange.get(hiding).is_some();
+            }
 
             self.note_sleep(client, &exchange, &handles);
             if let Some(fewer) = self.without_refused_part(parts, &exchange, &handles) {
@@ -249,6 +270,8 @@ impl MysqlQueue {
         let renewal = parts
             .renews
             .then(|| packet.push(SQL.show_waiter(waiter, None)));
+        let hides = sleeps && self.may_hide_sleeps && !client.hides_sleeps;
+        let hiding = hides.then(|| packet.push(statements::HIDE_SLEEPS));
         if sleeps {
             locks = Some(packet.push(sleep_for(length)));
         }
@@ -264,6 +287,7 @@ impl MysqlQueue {
         let handles = LookHandles {
             locks,
             sleeps,
+            hiding,
             renewal,
             connected,
             select,
@@ -292,7 +316,7 @@ impl MysqlQueue {
         } else if handles.sleeps || exchange.failed_at(statement).is_some() {
             self.failed_sleeps += 1;
         }
-        // The user-level locks of a cluster's node are local to it.
+        // The user-level locks of Galera and TiDB are of no use here.
         let is_cluster = row.is_some_and(|row| row.at(0).is_none());
         self.has_locks = !is_cluster && self.failed_sleeps < TRIES;
 

@@ -56,9 +56,23 @@ pub(super) fn sleep(
         calls.push(format!("IF({has_own_lock},{on_target},{on_own_lock})"));
     }
 
-    let calls = calls.iter().map(|call| unless_galera(call, lacks));
+    let calls = calls.iter().map(|call| if_locks_work(call, lacks));
     format!("SELECT {}", join(calls, ", "))
 }
+
+/// Returns an expression that is `call` where waiters can sleep on user-level locks, and else null.
+/// Those of a Galera node are local to it, and TiDB's `IS_USED_LOCK` waits a second for each lock
+/// of another session.
+fn if_locks_work(call: &str, lacks: Lacks) -> String {
+    let call = unless_galera(call, lacks);
+    format!("IF(@@version LIKE '%-TiDB-%',NULL,{call})")
+}
+
+/// Keeps a session's sleeps out of the server's slow query log.
+pub(super) const HIDE_SLEEPS: &str = "SET SESSION long_query_time=3600";
+
+/// Undoes that when the wait is over.
+pub(super) const LOG_AGAIN: &str = "SET SESSION long_query_time=DEFAULT";
 
 /// A lock that a session takes twice would have to be released twice.
 fn take_once(name: &str, seconds: u64) -> String {
@@ -76,7 +90,7 @@ fn take_and_pass_on(name: &str, seconds: u64) -> String {
 /// Takes the queue lock if it is free.
 pub(in crate::store::mysql) fn take_queue_lock(key: &Key, lacks: Lacks) -> String {
     let lock = take_once(&queue_lock(key), 0);
-    format!("DO {}", unless_galera(&lock, lacks))
+    format!("DO {}", if_locks_work(&lock, lacks))
 }
 
 /// Passes the queue lock to the next waiter.
@@ -91,7 +105,7 @@ pub(super) fn release_waiter_lock(waiter: &Owner, lacks: Lacks) -> String {
 
 fn release(name: &str, lacks: Lacks) -> String {
     let unlock = format!("RELEASE_LOCK({name})");
-    format!("DO {}", unless_galera(&unlock, lacks))
+    format!("DO {}", if_locks_work(&unlock, lacks))
 }
 
 fn queue_lock(key: &Key) -> String {
@@ -131,23 +145,25 @@ pub(super) struct KeyAndQueue {
 }
 
 /// Selects the key's rows and its waiters in one statement, because idle waiters repeat it for
-/// hours. It is a union, written as a join because the columns of the lock table are not known.
+/// hours. The join gives a waiter the columns of the lock table, which are not known here.
+///
+/// No part may scan a table, or `log_queries_not_using_indexes` would log each look. The condition
+/// on `place` is always true. It offers the primary key where most waiters have this key.
 pub(super) fn select_key_and_queue(key: &Key, checks_locks: bool, lacks: Lacks) -> String {
     let rows = ReconnectingClient::select_locks(&SQL.of_keys([key]));
     let is_waiting = SQL.is_waiting(Some(key));
     let session = if checks_locks {
-        let name = format!("CONCAT('{WAITER_LOCK}',IFNULL(waiter_id,''))");
-        unless_galera(&format!("IS_USED_LOCK({name})"), lacks)
+        let name = format!("CONCAT('{WAITER_LOCK}',waiter_id)");
+        if_locks_work(&format!("IS_USED_LOCK({name})"), lacks)
     } else {
         "NULL".to_owned()
     };
 
     format!(
         "SELECT waiters.*, {session} AS waiter_session, @@max_connections AS connections, leases.* \
-         FROM (SELECT 0 AS part UNION ALL SELECT 1) AS parts \
-         LEFT JOIN ({rows}) AS leases ON parts.part=0 \
-         LEFT JOIN (SELECT waiter_id, place, seen FROM dblock_waiter WHERE {is_waiting}) AS waiters \
-         ON parts.part=1"
+         FROM (SELECT waiter_id, place, seen FROM dblock_waiter WHERE {is_waiting} AND place>0) AS waiters \
+         LEFT JOIN ({rows}) AS leases ON FALSE \
+         UNION ALL SELECT NULL, NULL, NULL, NULL, @@max_connections, leases.* FROM ({rows}) AS leases"
     )
 }
 

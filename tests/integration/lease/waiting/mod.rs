@@ -9,6 +9,7 @@ mod far;
 mod line;
 mod load;
 mod long_timers;
+mod mysql_servers;
 mod order;
 mod real_durations;
 
