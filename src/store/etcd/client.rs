@@ -31,6 +31,9 @@ pub(super) struct Gateway {
 
 /// The last login. Its token serves all connections, because a login costs the server a bcrypt hash
 /// and a write to its log.
+///
+/// A token names a position in that log, and etcd answers a request only once it has got that far.
+/// After a restore from a snapshot, it may never get there. So a token that gets no answer is dropped.
 #[derive(Debug)]
 struct Login {
     password: Secret,
@@ -67,10 +70,20 @@ impl Gateway {
     ) -> Result<Result<Body, GatewayError>> {
         let kept = self.open.take().filter(|open| !open.stream.is_closed());
         let is_new = kept.is_none();
+        // A holder cannot spare a timeout to find out about its token: if the server was restored,
+        // another job may be running already.
+        if is_new && self.dialer.is_holding {
+            self.login.take();
+        }
+
         let mut open = self.dialer.resume(kept, |dial| log_in(dial, &self.login))?;
-        let answer = open
-            .ask(path, request)
-            .map_err(|error| self.dialer.lost(&error))?;
+        let answer = open.ask(path, request).map_err(|error| {
+            // A connection to a proxy can outlast the restore.
+            if is_timeout(&error) {
+                self.login.take();
+            }
+            self.dialer.lost(&error)
+        })?;
         self.clock = open.clock.or(self.clock);
 
         match &answer {
@@ -243,33 +256,34 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
         error => error,
     };
 
+    // The last login is put back only once the server has answered a request with its token.
+    let mut login = None;
     let mut reuses_token = false;
     if let Some((name, password)) = dial.server.login() {
-        let mut last = last.borrow_mut();
-        reuses_token = last
-            .as_ref()
-            .is_some_and(|last| last.password.reveal() == password);
+        login = last
+            .take()
+            .filter(|last| last.password.reveal() == password);
+        reuses_token = login.is_some();
         if !reuses_token {
             let request = json!({"name": name, "password": password});
             let token = match open.ask("auth/authenticate", &request).map_err(broken)? {
                 Err(refusal) if refusal.is_without_accounts() => None,
                 answer => answer.map_err(refused)?.and_then(|body| body.token),
             };
-            *last = token.map(|token| Login {
+            login = token.map(|token| Login {
                 password: Secret::new(password.to_owned()),
                 token: Secret::new(token),
             });
         }
-        if let Some(login) = &*last {
-            open.headers.push(("authorization", login.token.clone()));
-        }
+    }
+    if let Some(login) = &login {
+        open.headers.push(("authorization", login.token.clone()));
     }
 
     let request = json!({"key": encoded(keys::PREFIX)});
     let probe = match open.ask("kv/range", &request).map_err(broken)? {
         // The token has expired, or this member has restarted and forgotten it.
         Err(refusal) if reuses_token && (refusal.is_old_login() || !refusal.is_of_member()) => {
-            last.take();
             return log_in(dial, last);
         }
         answer => answer.map_err(refused)?,
@@ -277,6 +291,7 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
     if probe.is_none_or(|body| body.header.is_none()) {
         return Err(StoreError::Unreachable(error::not_etcd(dial.server)).into());
     }
+    last.replace(login);
 
     // With this header, a member without a leader refuses at once and ends its watches, which
     // leaves time to try other members. The login omits the header, to wait out an election.

@@ -30,6 +30,9 @@ mod fuzz;
 mod http;
 mod json;
 mod keys;
+#[cfg(test)]
+#[cfg(feature = "default")]
+mod login_tests;
 mod moment;
 mod server;
 mod txn;

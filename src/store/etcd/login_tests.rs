@@ -1,0 +1,143 @@
+//! What becomes of a login when the server is restored from a snapshot.
+
+use std::io::{self, BufRead, BufReader};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::client::Gateway;
+use crate::store::fixtures::PASSWORD;
+use crate::store::fixtures::server::{Client, LIMIT, ScriptedServer};
+use crate::store::net::{Server, UrlSyntax};
+use crate::store::{Fields, Limits, Result};
+use crate::system::clock;
+
+/// A healthy call may take longer on a busy machine, so the tests repeat their calls.
+const TIMEOUT: Duration = Duration::from_millis(200);
+
+/// An etcd that never answers a token from before its restore.
+#[derive(Default)]
+struct Etcd {
+    /// Whether connections outlast the restore, as those to a proxy can.
+    keeps_connections: bool,
+    is_restored: AtomicBool,
+    ignored_requests: AtomicUsize,
+}
+
+impl Etcd {
+    fn serve(&self, client: &mut Client) -> io::Result<()> {
+        let mut client = BufReader::new(client);
+        let connection = if self.keeps_connections {
+            "keep-alive"
+        } else {
+            "close"
+        };
+
+        loop {
+            let head = read_request(&mut client)?;
+            let is_restored = self.is_restored.load(SeqCst);
+            if is_restored && head.contains("authorization: old") {
+                self.ignored_requests.fetch_add(1, SeqCst);
+                continue;
+            }
+
+            // One body serves as the answer to a login, to a range and to a watch.
+            let token = if is_restored { "new" } else { "old" };
+            let body =
+                json!({"token": token, "header": {}, "result": {"events": [{"type": "DELETE"}]}});
+            let body = format!("{body}\n");
+            let length = body.len();
+            let head =
+                format!("HTTP/1.1 200 OK\r\nconnection: {connection}\r\ncontent-length: {length}");
+            client
+                .get_mut()
+                .send(format!("{head}\r\n\r\n{body}").as_bytes())?;
+        }
+    }
+}
+
+/// Reads a request, and returns its head.
+fn read_request(client: &mut impl BufRead) -> io::Result<String> {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        if client.read_line(&mut head)? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+
+    let length = head
+        .lines()
+        .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok())
+        .expect("a length");
+    client.read_exact(&mut vec![0; length])?;
+    Ok(head)
+}
+
+fn gateway_to(server: &ScriptedServer) -> Gateway {
+    let syntax = UrlSyntax {
+        form: "",
+        port: 1,
+        parameters: &[],
+    };
+    let url = format!("//jobs:{PASSWORD}@{}", server.address());
+    let fields = Fields::of_url(syntax.read(&url).expect("a URL"));
+    let server = Server::new(&fields, &syntax, false).expect("a server");
+    Gateway::new(server, Limits::for_command(TIMEOUT))
+}
+
+/// Lets a call succeed before and after a restore. Returns how many requests got no answer.
+fn requests_lost_to_a_restore(etcd: Etcd, call: impl Fn(&mut Gateway) -> Result<()>) -> usize {
+    let etcd = Arc::new(etcd);
+    let served = Arc::clone(&etcd);
+    let server = ScriptedServer::on_port(move |client: &mut Client| served.serve(client));
+    let mut gateway = gateway_to(&server);
+
+    let deadline = clock::now() + LIMIT;
+    for is_restored in [false, true] {
+        etcd.is_restored.store(is_restored, SeqCst);
+        while let Err(error) = call(&mut gateway) {
+            assert!(clock::now() < deadline, "{error}");
+            let ignored = etcd.ignored_requests.load(SeqCst);
+            assert!(ignored < 5, "the old token is sent again and again");
+        }
+    }
+
+    drop(gateway);
+    server.finish();
+    etcd.ignored_requests.load(SeqCst)
+}
+
+fn read(gateway: &mut Gateway, is_holding: bool) -> Result<()> {
+    gateway.dialer.begin(is_holding);
+    gateway.ask("kv/range", &json!({})).map(drop)
+}
+
+#[test]
+fn a_waiter_drops_a_token_that_gets_no_answer() {
+    for keeps_connections in [false, true] {
+        let etcd = Etcd {
+            keeps_connections,
+            ..Etcd::default()
+        };
+        let lost = requests_lost_to_a_restore(etcd, |gateway| read(gateway, false));
+        assert!(lost <= 1, "{lost}, keeps connections: {keeps_connections}");
+    }
+}
+
+#[test]
+fn a_watch_drops_a_token_that_gets_no_answer() {
+    let lost = requests_lost_to_a_restore(Etcd::default(), |gateway| {
+        gateway.dialer.begin(false);
+        gateway.watch(json!({}), 0, LIMIT)
+    });
+    assert!(lost <= 1, "{lost}");
+}
+
+#[test]
+fn a_holder_that_reconnects_logs_in_again_without_waiting_for_a_timeout() {
+    let lost = requests_lost_to_a_restore(Etcd::default(), |gateway| read(gateway, true));
+    assert_eq!(lost, 0);
+}
