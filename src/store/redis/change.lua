@@ -2,20 +2,20 @@
 --
 -- KEYS: the key's cells, the names of all keys, what dblock knows of the server
 -- ARGV: the key, the settle time in ms, the database, how many replicas confirm, the names of the
--- cells to return with spaces between them, or '' for all; then for each change the cell's name, its
--- expected version, what becomes of it, its text, how long to keep it in ms, and for a lost cell its
--- mark and when it was made
+-- cells to return with spaces between them, or '' for all, after how many ms a silent waiter is
+-- forgotten; then for each change the cell's name, its expected version, what becomes of it, its text,
+-- how long to keep it in ms, and for a lost cell its mark and when it was made
 --
 -- A cell is "MARK VERSION MADE RENEWED TEXT". Times are in ms since 1970 UTC.
 -- %.0f, because tostring() would round to 14 digits.
 local cells, keys, server = KEYS[1], KEYS[2], KEYS[3]
-local key, settle = ARGV[1], tonumber(ARGV[2])
+local key, settle, waiter_forgotten = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[6])
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
 -- A primary that becomes a replica keeps its connections. With "replica-read-only no" it would
 -- also go on taking writes, which no other host would ever see.
-local only_reads = #ARGV == 5
+local only_reads = #ARGV == 6
 local replication = redis.pcall('INFO', 'replication')
 -- Redis Cloud allows no INFO in a script. Only the settle time cannot do without it.
 if type(replication) ~= 'string' then
@@ -89,7 +89,7 @@ local function answer(done)
 end
 
 local grants = false
-for i = 6, #ARGV, 7 do
+for i = 7, #ARGV, 7 do
   local cell = redis.call('HGET', cells, ARGV[i]) or ''
   local becomes = ARGV[i + 2]
   if (string.match(cell, '^%d+ (%d+)') or '') ~= ARGV[i + 1]
@@ -108,7 +108,7 @@ if not grants then redis.call('PERSIST', server) end
 local next = math.max(time[1] * 1000000 + time[2], (tonumber(redis.call('HGET', server, 'last')) or 0) + 1)
 local keep = redis.call('PTTL', cells)
 local rings = false
-for i = 6, #ARGV, 7 do
+for i = 7, #ARGV, 7 do
   local name, becomes = ARGV[i], ARGV[i + 2]
   if becomes == 'removed' then
     redis.call('HDEL', cells, name)
@@ -144,7 +144,7 @@ if rings then
   for i = 1, #all, 2 do
     local id = string.match(all[i], '^waiter:(.*)')
     local made, renewed = string.match(all[i + 1], '^(%d+) %d+ %d+ (%d+)')
-    if id and now - renewed < 90000 and (not mark or tonumber(made) < mark) then
+    if id and now - renewed < waiter_forgotten and (not mark or tonumber(made) < mark) then
       first, mark = id, tonumber(made)
     end
   end

@@ -11,7 +11,7 @@ use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
 use crate::store::kv::{Cell, CellChange, Changed, KvBackend, Mutation, Name, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
-use crate::store::{Finding, Limits, Result, StoreError};
+use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 use crate::system::clock;
 
 const CHANGE: &str = include_str!("change.lua");
@@ -171,7 +171,7 @@ impl RedisBackend {
             .iter()
             .map(|slot| Name::Slot(*slot).to_string())
             .collect();
-        script.arg(wanted.join(" "));
+        script.arg((wanted.join(" "), to_millis(WAITER_FORGOTTEN)));
 
         for change in changes {
             let keep = number_or_empty(change.keep.map(to_millis));
