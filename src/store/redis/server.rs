@@ -26,6 +26,9 @@ const SERVER: &str = "dblock:server";
 /// Longest time for replicas to confirm a change. Healthy ones take milliseconds.
 const CONFIRMED: Duration = Duration::from_millis(500);
 
+/// The shortest timeout of `BLPOP`. Older servers may round 1 ms down to 0, which means "forever".
+const SHORTEST_SLEEP: Duration = Duration::from_millis(10);
+
 /// The cells of a key as the scripts return them, by name.
 type Hash = BTreeMap<String, Vec<u8>>;
 
@@ -195,6 +198,11 @@ fn number_or_empty(number: Option<u64>) -> String {
     number.map(|number| number.to_string()).unwrap_or_default()
 }
 
+/// Returns the timeout of `BLPOP` in seconds.
+fn blpop_timeout(limit: Duration) -> String {
+    format!("{:.3}", limit.max(SHORTEST_SLEEP).as_secs_f64())
+}
+
 /// Reads a cell as `change.lua` writes it.
 pub(super) fn cell(name: &str, value: &[u8]) -> Option<Cell> {
     let value = String::from_utf8_lossy(value);
@@ -282,9 +290,9 @@ impl KvBackend for RedisBackend {
         let mut stream = self.stream()?;
         stream.set_deadline(self.dialer.deadline() + limit);
 
-        let seconds = format!("{:.3}", limit.as_secs_f64());
         let mut pop = cmd("BLPOP");
-        pop.arg(format!("dblock:bell:{waiter}")).arg(seconds);
+        pop.arg(format!("dblock:bell:{waiter}"))
+            .arg(blpop_timeout(limit));
 
         let answer = self
             .dialer
@@ -315,5 +323,17 @@ impl KvBackend for RedisBackend {
 
     fn process(&self) -> Option<&str> {
         self.process.as_deref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_timeout_is_short_enough_to_be_taken_for_forever() {
+        for (micros, expected) in [(400, "0.010"), (1_000, "0.010"), (1_500_000, "1.500")] {
+            assert_eq!(blpop_timeout(Duration::from_micros(micros)), expected);
+        }
     }
 }
