@@ -238,7 +238,8 @@ pub trait Store: Debug + Send {
         Ok(HashMap::new())
     }
 
-    /// Returns the last `limit` entries of each key within its span, in any order.
+    /// Returns the last `limit` entries of each key within its span, in any order. If the spans go
+    /// forwards, which all or none must, it returns the first entries instead.
     #[doc(hidden)]
     fn last_entries(
         &mut self,

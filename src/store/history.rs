@@ -57,6 +57,11 @@ impl Span {
         backwards: true,
     };
 
+    /// Returns whether an entry with this end is within the span.
+    pub(super) fn contains(self, ended_at: i64) -> bool {
+        (self.from..=self.to).contains(&ended_at)
+    }
+
     /// Splits off a page that ends at the nearest of `edges`, and returns it with the rest.
     /// Entries of the same millisecond stay together.
     pub(super) fn split(self, edges: Vec<i64>) -> (Self, Option<Self>) {

@@ -1,6 +1,6 @@
 //! Reads as much of each key's history as its diagnosis needs.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use anyhow::Error;
@@ -79,7 +79,8 @@ pub(in crate::commands) fn read_runs(
         let recent = session.optional(|store| {
             let successes_in = |key: &Key| span_of_successes(overview, key);
             Recent::read(keys, RUNS, successes_in, |searches, ends| {
-                store.last_entries(searches, ends, RUNS)
+                let searches = with_next_runs(store, searches)?;
+                store.last_entries(&searches, ends, RUNS)
             })
         })?;
         let contexts = contexts(session, &recent, overview)?;
@@ -94,18 +95,51 @@ pub(in crate::commands) fn read_runs(
     Ok(())
 }
 
-/// Returns the part of a key's history that may have successes. A schedule knows the last one.
+/// Returns the part of a key's history that has the successes its schedule knows of, and those from
+/// before the schedule. [`with_next_runs`] adds the rest.
 fn span_of_successes(overview: &Overview, key: &Key) -> Span {
     let Some(schedule) = overview.schedule_of(key) else {
         return Span::ALL;
     };
-    let last = match schedule.job.last_success() {
-        Some((_, at)) => at,
-        None => schedule.job.since(),
+    let job = &schedule.job;
+    let last = match (job.last_success(), &job.records.resolution) {
+        (Some((_, at)), _) => at,
+        // A resolution moves `since` back to a due time, at which the key may have had no schedule.
+        (None, Some(resolution)) => resolution.at.max(job.since()),
+        (None, None) => job.since(),
     };
 
     let to = (last + LATE_RELEASE).unix_millis();
     Span { to, ..Span::ALL }
+}
+
+/// Extends each span by the key's next runs. A run that began before its key had a schedule does not
+/// record its success there. However long it takes, it is among the first to end, because it has the lock.
+fn with_next_runs(
+    store: &mut dyn Store,
+    searches: &[(Key, Span)],
+) -> Result<Vec<(Key, Span)>, StoreError> {
+    let after = |span: &Span| Span {
+        from: span.to,
+        backwards: false,
+        ..Span::ALL
+    };
+    let remainders: Vec<_> = searches
+        .iter()
+        .filter(|(_, span)| *span != Span::ALL)
+        .map(|(key, span)| (key.clone(), after(span)))
+        .collect();
+    if remainders.is_empty() {
+        return Ok(searches.to_vec());
+    }
+
+    let mut spans: BTreeMap<Key, Span> = searches.iter().cloned().collect();
+    for entry in store.last_entries(&remainders, Ends::All, RUNS)? {
+        if let Some(span) = spans.get_mut(&entry.grant.key) {
+            span.to = span.to.max(entry.ended_at.unwrap_or(0));
+        }
+    }
+    Ok(spans.into_iter().collect())
 }
 
 /// Returns a key's last success, without reading the failures of a scheduled job since then.
@@ -120,8 +154,8 @@ pub(in crate::commands) fn last_success(
         return Ok(last);
     }
 
-    let search = (key.clone(), span_of_successes(overview, key));
-    Ok(store.last_entries(&[search], Ends::Succeeded, 1)?.pop())
+    let searches = with_next_runs(store, &[(key.clone(), span_of_successes(overview, key))])?;
+    Ok(store.last_entries(&searches, Ends::Succeeded, 1)?.pop())
 }
 
 /// Adds how many starts of each key were skipped in a row, and when one was last refused.

@@ -54,10 +54,14 @@ impl History for Connection {
         for (key, span) in searches {
             let entries = &self.reach()?.tables.history.entries;
             let query = Query::last(key, ends);
-            let matching = entries.iter().rev().filter(|entry| {
-                entry.ended_at <= Some(span.to) && query.asks_for(entry, Duration::ZERO)
+            let matching = entries.iter().filter(|entry| {
+                span.contains(entry.ended_at.unwrap_or(0)) && query.asks_for(entry, Duration::ZERO)
             });
-            found.extend(matching.take(limit as usize).cloned());
+            if span.backwards {
+                found.extend(matching.rev().take(limit as usize).cloned());
+            } else {
+                found.extend(matching.take(limit as usize).cloned());
+            }
         }
         Ok(found)
     }

@@ -46,7 +46,7 @@ pub(super) use server::{
 pub(super) use state::SqlState;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use store::{LastRecords, SqlStore};
-pub(super) use tables::{Tables, ended, page};
+pub(super) use tables::{Tables, ended, order_of, page};
 pub(super) use upgrade::{
     ASK_TO_CORRECT, Addition, BEFORE_GRANTS, IF_NOT_ALLOWED_TO_CREATE, for_administrator,
     incomplete, partly_checked, schema_finding,

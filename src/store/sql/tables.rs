@@ -59,7 +59,7 @@ pub(crate) trait Tables {
     fn history(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<Vec<Entry>> {
         // For several keys at once, a server would read the entries of all keys in order of time.
         let queries: Vec<_> = index_ranges(query)
-            .map(|keys| latest(self, keys, query, span, host))
+            .map(|keys| select_entries(self, keys, query, span, host, "DESC"))
             .collect();
 
         let mut entries = in_order(self.select(&queries, |row| row.entry())?);
@@ -73,7 +73,7 @@ pub(crate) trait Tables {
     /// Reads a page. Its size counts the rows that are examined, not those that match:
     /// a search for something rare would otherwise outlast the time limit of a call.
     fn history_page(&mut self, query: &Query, span: Span, host: HostMatch) -> Result<HistoryPage> {
-        let order = if span.backwards { "DESC" } else { "ASC" };
+        let order = order_of(span);
         let share = PAGE.div_ceil(query.keys.len().max(1));
 
         let mut edge_queries = Vec::new();
@@ -104,7 +104,8 @@ pub(crate) trait Tables {
             let queries: Vec<_> = batch
                 .iter()
                 .map(|(key, span)| {
-                    latest(self, slice::from_ref(key), &query, *span, HostMatch::Exact)
+                    let keys = slice::from_ref(key);
+                    select_entries(self, keys, &query, *span, HostMatch::Exact, order_of(*span))
                 })
                 .collect();
             entries.extend(self.select(&queries, |row| row.entry())?);
@@ -237,13 +238,14 @@ fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Spa
     tables.search(keys, query.ends, &which)
 }
 
-/// Selects the latest entries of `keys` that match the rest of a query.
-fn latest<T: Tables + ?Sized>(
+/// Selects the entries of `keys` that match the rest of a query: the latest if `order` is `DESC`.
+fn select_entries<T: Tables + ?Sized>(
     tables: &T,
     keys: &[Key],
     query: &Query,
     span: Span,
     host: HostMatch,
+    order: &str,
 ) -> String {
     let mut from = within(tables, keys, query, span);
     if let Some(name) = &query.host {
@@ -252,8 +254,13 @@ fn latest<T: Tables + ?Sized>(
 
     let ended = ended(query.ends);
     let limit = query.limit;
-    let by_time = T::SQL.by_time(keys, "DESC");
-    format!("SELECT * {from} AND {ended} ORDER BY {by_time}, token DESC LIMIT {limit}")
+    let by_time = T::SQL.by_time(keys, order);
+    format!("SELECT * {from} AND {ended} ORDER BY {by_time}, token {order} LIMIT {limit}")
+}
+
+/// Returns the direction of a span in SQL.
+pub(crate) fn order_of(span: Span) -> &'static str {
+    if span.backwards { "DESC" } else { "ASC" }
 }
 
 /// Matches entries by their ending, like [`Query::asks_for`].

@@ -7,7 +7,7 @@ use super::open::{SPARE, empty_pages};
 use super::schema::{self, NOT_ZERO};
 use super::transaction::{SQL, Transaction};
 use crate::lock::{Ends, Entry, Key};
-use crate::store::sql::{Columns, Dialect, Result, Tables, ended, into};
+use crate::store::sql::{Columns, Dialect, Result, Tables, ended, into, order_of};
 use crate::store::{Retention, Span};
 
 /// How many entries a release deletes at most. Each costs up to three pages in the log.
@@ -56,20 +56,32 @@ impl Tables for Transaction<'_> {
         for searches in searches.chunks(keys_per_search) {
             let (keys, spans): (Vec<_>, Vec<_>) = searches.iter().cloned().unzip();
             let keys = keys.as_slice();
-            let to = spans.iter().map(|span| span.to).fold(0, i64::max);
+            let earliest = spans.iter().map(|span| span.from).fold(i64::MAX, i64::min);
+            let latest = spans.iter().map(|span| span.to).fold(0, i64::max);
+            let order = order_of(spans[0]);
             let from = match keys {
                 [_] => self.search(keys, ends, "lock_key=:key"),
                 _ => self.search(keys, ends, &SQL.of_keys(keys)),
             };
             let query = format!(
-                "SELECT * {from} AND ended_at BETWEEN 0 AND {to} AND {ended} \
-                 ORDER BY ended_at DESC, token DESC"
+                "SELECT * {from} AND ended_at BETWEEN {earliest} AND {latest} AND {ended} \
+                 ORDER BY ended_at {order}, token {order}"
             );
 
+            let span_of: HashMap<&Key, Span> = keys.iter().zip(spans).collect();
             let mut counts: HashMap<Key, u32> = HashMap::new();
             let most = keys.len() * limit as usize;
             let entries = self.scan(&query, keys[0].as_str(), most, |row| {
-                let count = counts.entry(row.key()?).or_default();
+                let key = row.key()?;
+                let ended_at = row.number("ended_at")?;
+                if !span_of
+                    .get(&key)
+                    .is_some_and(|span| span.contains(ended_at))
+                {
+                    return Ok(None);
+                }
+
+                let count = counts.entry(key).or_default();
                 *count += 1;
                 if *count > limit {
                     return Ok(None);

@@ -104,6 +104,26 @@ fn it_is_no_success_and_the_next_due_time_is_expected(fleet: &Fleet) {
     assert_eq!(fleet.alerts(), [""; 0]);
 }
 
+#[test]
+fn the_last_success_from_before_the_schedule_outlasts_a_resolution() {
+    let fleet = Fleet::embedded();
+    // More successes than dblock reads beyond what a schedule knows.
+    for minute in 0..25 {
+        assert!(fleet.at(&format!("01-04 09:{minute:02}")).runs(""));
+    }
+    let trial = format!("{NIGHTLY} --trigger manual");
+    fleet
+        .at("01-04 14:00")
+        .cron(&trial, "exit 3")
+        .wait()
+        .code(3);
+    fleet.at("01-04 14:05").dblock(RESOLVE).code(0);
+
+    let check = fleet.dblock("status --check --max-age 1h $K").code(2);
+    let success = "last success 2021-01-04 09:24";
+    assert!(check.text().contains(success), "{check:?}");
+}
+
 fn hosts_that_wait_behind_a_block_run_nothing(fleet: &Fleet) {
     for every in [NIGHTLY, "--every 1d"] {
         assert!(fleet.at("01-04 02:00").runs(every));

@@ -10,7 +10,7 @@ use crate::support::redis::Redis;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::zookeeper::ZooKeeper;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, on_sql_stores, wait};
 
 const COMMANDS: [&str; 13] = [
     "status",
@@ -151,6 +151,25 @@ fn the_cost_follows_the_jobs_in_a_file() {
         let output = store.shell(&script).run().code(0);
         output.text().trim().parse().expect("a number")
     });
+}
+
+on_sql_stores!(a_success_that_the_schedule_does_not_know_is_found);
+
+/// The success is that of a run which began before the key had a schedule, and ended hours later.
+fn a_success_that_the_schedule_does_not_know_is_found(store: &TestStore<'_>) {
+    store.run("first").job("true").run().code(0);
+    let run = store.run("k").args(["--every", "1m"]);
+    run.job("exit 1").run().code(1);
+    store.age_schedules(1000 * 60);
+    add_entries(store, 700..801, "'k'", "CASE n WHEN 800 THEN 0 ELSE 1 END");
+
+    let metrics = store.dblock().args(["metrics", "k"]).run().code(0);
+    let success = "dblock_last_success_timestamp_seconds{";
+    assert!(metrics.text().contains(success), "{metrics:?}");
+
+    let check = ["status", "--check", "--max-age", "1h", "k"];
+    let check = store.dblock().args(check).run().code(2);
+    assert!(check.text().contains("last success 20"), "{check:?}");
 }
 
 #[test]
