@@ -85,8 +85,10 @@ impl HostFindings {
         {
             let mut findings = watched_trial(store, endpoint, limits, ttl, timeline)?;
             if findings.iter().all(|it| it.severity != Severity::Failure)
-                && let Some(login) = self.login
+                && let Some(first) = self.login
+                && checks::slow_login(first, timeline).is_some()
             {
+                let login = faster_login(first, endpoint, limits);
                 findings.extend(checks::slow_login(login, timeline));
             }
 
@@ -205,6 +207,17 @@ fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(
 
     host.findings.extend(store.examine()?);
     Ok(())
+}
+
+/// Logs in again, and returns the shorter of the two times. The first login may have woken a paused
+/// server, which a running job keeps awake.
+fn faster_login(first: Duration, endpoint: &dyn Endpoint, limits: Limits) -> Duration {
+    let mut store = endpoint.open(limits);
+    let begun_at = clock::now();
+    match store.time() {
+        Ok(_) => first.min(clock::now() - begun_at),
+        Err(_) => first,
+    }
 }
 
 /// Runs the trial. While it is slow, a second connection looks for a blocking session.

@@ -465,6 +465,26 @@ fn a_login_that_is_too_slow_for_the_ttl_is_a_failure() {
 }
 
 #[test]
+fn a_server_that_has_to_wake_up_is_judged_by_a_second_login() {
+    let store = TestStore::on_one_server();
+    let (url, proxy) = store.proxy();
+    proxy.delay_logins(Duration::from_secs(2));
+
+    let output = thread::scope(|scope| {
+        scope.spawn(|| {
+            wait::until("the first login", || match proxy.round_trips() {
+                0 => Err("it has not begun".to_owned()),
+                _ => Ok(()),
+            });
+            proxy.delay_logins(Duration::ZERO);
+        });
+        doctor(&url).args(["--ttl", "6s"]).run()
+    });
+    output.assert_doctor_was_not_slow();
+    output.code(0);
+}
+
+#[test]
 fn timing_a_slow_password_command_is_no_slow_server() {
     let database = Database::new(Server::alone());
     let call = doctor(&database.url()).env_remove(PASSWORD_VARIABLE).env(
