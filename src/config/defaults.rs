@@ -9,7 +9,6 @@ use std::sync::LazyLock;
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
-use wildmatch::WildMatch;
 
 use super::file::{ConfigFile, FileEntry, ValueType, top_level_names};
 use super::sourced::{ConfigError, invalid, nearest, unknown};
@@ -93,7 +92,13 @@ pub(crate) fn with_defaults(
 impl ConfigFile {
     /// Checks each name and value in the sections, as every run does whatever its key.
     pub(crate) fn check_sections(&self) -> Result<(), ConfigError> {
-        defaults(self, &RUN, None).map(drop)
+        let check_all = || {
+            self.sections
+                .iter()
+                .flat_map(|section| &section.entries)
+                .try_for_each(|entry| check(entry).map_err(|why| invalid(&entry.origin, why)))
+        };
+        self.section_check.get_or_init(check_all).clone()
     }
 }
 
@@ -124,29 +129,26 @@ pub(super) fn defaults<'a>(
     command: &'a Command,
     key: Option<&Key>,
 ) -> Result<Vec<OptionDefault<'a>>, ConfigError> {
+    file.check_sections()?;
+    let entries = file.sections_for(key).flat_map(|section| &section.entries);
+
     let mut defaults: Vec<OptionDefault<'_>> = Vec::new();
-    for section in &file.sections {
-        let applies = match &section.pattern {
-            Some(pattern) => key.is_some_and(|key| WildMatch::new(pattern).matches(key.as_str())),
-            None => true,
+    for entry in entries {
+        let Some((_, option)) = options(command).find(|(name, _)| *name == entry.name) else {
+            continue;
         };
 
-        for entry in &section.entries {
-            let argument = argument(entry).map_err(|why| invalid(&entry.origin, why))?;
-            let option = options(command).find(|(name, _)| *name == entry.name);
-            if applies && let Some((_, option)) = option {
-                defaults.retain(|earlier| earlier.option != option);
-                // A flag that is off displaces no other option.
-                if argument.is_some() {
-                    defaults.retain(|earlier| !conflict(command, earlier.option, option));
-                }
-                defaults.push(OptionDefault {
-                    entry,
-                    option,
-                    argument,
-                });
-            }
+        let argument = argument(entry);
+        defaults.retain(|earlier| earlier.option != option);
+        // A flag that is off displaces no other option.
+        if argument.is_some() {
+            defaults.retain(|earlier| !conflict(command, earlier.option, option));
         }
+        defaults.push(OptionDefault {
+            entry,
+            option,
+            argument,
+        });
     }
     Ok(defaults)
 }
@@ -162,7 +164,17 @@ fn conflict(command: &Command, a: &Arg, b: &Arg) -> bool {
 }
 
 /// Returns the argument for an entry, or `None` for a flag that is off.
-fn argument(entry: &FileEntry) -> Result<Option<String>, String> {
+fn argument(entry: &FileEntry) -> Option<String> {
+    let FileEntry { name, text, .. } = entry;
+    match entry.kind {
+        ValueType::Flag if entry.is_true() => Some(format!("--{name}")),
+        ValueType::Flag => None,
+        ValueType::Text | ValueType::Number => Some(format!("--{name}={text}")),
+    }
+}
+
+/// Checks that an entry names an option of `run`, and has a valid value for it.
+fn check(entry: &FileEntry) -> Result<(), String> {
     let FileEntry { name, text, .. } = entry;
     let Some((_, option)) = options(&RUN).find(|(known, _)| known == name) else {
         return Err(unknown_in_section(name));
@@ -173,7 +185,7 @@ fn argument(entry: &FileEntry) -> Result<Option<String>, String> {
         if values.min_values() > 0 {
             return Err(format!("{name} needs a value"));
         }
-        return Ok(entry.is_true().then(|| format!("--{name}")));
+        return Ok(());
     }
     if !values.takes_values() {
         return Err(format!("{name} must be true or false"));
@@ -185,7 +197,7 @@ fn argument(entry: &FileEntry) -> Result<Option<String>, String> {
             _ => Err(format!("{name}: {why}")),
         };
     }
-    Ok(Some(format!("--{name}={text}")))
+    Ok(())
 }
 
 /// A setting that is appended to the file lands in its last section. It must not be taken for a

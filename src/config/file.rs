@@ -1,14 +1,18 @@
 //! The configuration file. Errors name the line, but never a value, which may be a password.
 //! For the same reason the types have no `Debug`.
 
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime};
 
 use nix::unistd::geteuid;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
+use wildmatch::WildMatch;
 
 use super::access::why_unreadable;
 use super::environment::Environment;
@@ -16,6 +20,7 @@ use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
 use crate::cli::StoreArgs;
 use crate::durations;
+use crate::lock::Key;
 use crate::store::AnyField;
 use crate::system::files::{expand_home, read_string};
 
@@ -68,7 +73,7 @@ const NAMES: &[(&str, ValueType)] = &[
 const NOT_SECTIONS: &str = "key must be a list of sections: [[key]]";
 
 /// The contents of the file; empty if there is none.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(crate) struct ConfigFile {
     pub(super) path: PathBuf,
     /// The source of the path.
@@ -77,16 +82,33 @@ pub(crate) struct ConfigFile {
     entries: Vec<FileEntry>,
     /// Later sections override earlier ones.
     pub(super) sections: Vec<Section>,
+    /// The positions in `sections` for each [`Section::prefix`], so that a key need not try them all.
+    by_prefix: HashMap<String, Vec<usize>>,
+    /// The result of [`Self::check_sections`], which `dblock doctor` needs again for each section.
+    pub(super) section_check: OnceLock<Result<(), ConfigError>>,
 }
 
 /// Defaults for options: `[run]`, or `[[key]]` with its pattern.
-#[derive(Clone)]
 pub(super) struct Section {
     pub(super) pattern: Option<String>,
     pub(super) entries: Vec<FileEntry>,
 }
 
-#[derive(Clone)]
+impl Section {
+    /// Returns the text with which all of its keys begin: `backup-` for `backup-*`.
+    fn prefix(&self) -> &str {
+        let pattern = self.pattern.as_deref().unwrap_or_default();
+        pattern.split(['*', '?']).next().unwrap_or_default()
+    }
+
+    fn applies_to(&self, key: Option<&Key>) -> bool {
+        match &self.pattern {
+            Some(pattern) => key.is_some_and(|key| WildMatch::new(pattern).matches(key.as_str())),
+            None => true,
+        }
+    }
+}
+
 pub(super) struct FileEntry {
     pub(super) name: String,
     pub(super) text: String,
@@ -140,26 +162,32 @@ pub(super) fn top_level_names<'a>() -> impl Iterator<Item = &'a str> {
     NAMES.iter().map(|(name, _)| *name)
 }
 
-/// A configuration file that has been read.
-pub(super) struct FileText {
+/// A configuration file, and what has been read of it: its text, or only its [`Stamp`].
+#[derive(PartialEq, Eq)]
+pub(super) struct FoundFile<T> {
     path: PathBuf,
-    text: String,
+    content: T,
     /// The source of the path.
     origin: &'static str,
 }
 
-impl FileText {
+impl<T> FoundFile<T> {
     /// Reads the file that the user named, or else the first default file that exists. An
     /// unreadable one is an error, because the next one may have other contents.
     pub(super) fn find(
         args: &StoreArgs,
         environment: &Environment,
+        read: fn(&Path) -> io::Result<T>,
     ) -> Result<Option<Self>, ConfigError> {
+        let load_named = |path: &Path, origin| {
+            let path = expand_home(path);
+            Self::load(&path, read(&path), origin)
+        };
         if let Some(path) = &args.config {
-            return Self::load_named(path, "--config");
+            return load_named(path, "--config");
         }
         if let Some(path) = environment.file("DBLOCK_CONFIG") {
-            return Self::load_named(path, "DBLOCK_CONFIG");
+            return load_named(path, "DBLOCK_CONFIG");
         }
 
         let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
@@ -167,35 +195,65 @@ impl FileText {
             .within("XDG_CONFIG_HOME", "dblock/config.toml")
             .or_else(|| environment.within("HOME", ".config/dblock/config.toml"));
         for path in user_file.into_iter().chain([SYSTEM_FILE.into()]) {
-            let text = read_string(&path);
-            match text.as_ref().map_err(io::Error::kind) {
+            let content = read(&path);
+            match content.as_ref().map_err(io::Error::kind) {
                 Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                 // An inaccessible directory may hide a file. That matters only if the file
                 // would choose the store.
                 Err(ErrorKind::PermissionDenied) if has_store && !path.exists() => {}
-                _ => return Self::load(&path, text, "usual place"),
+                _ => return Self::load(&path, content, "usual place"),
             }
         }
         Ok(None)
     }
 
-    fn load_named(path: &Path, origin: &'static str) -> Result<Option<Self>, ConfigError> {
-        let path = expand_home(path);
-        Self::load(&path, read_string(&path), origin)
-    }
-
     fn load(
         path: &Path,
-        text: io::Result<String>,
+        content: io::Result<T>,
         origin: &'static str,
     ) -> Result<Option<Self>, ConfigError> {
-        let text = text.map_err(|error| {
+        let content = content.map_err(|error| {
             let what = format!("cannot read the configuration file {}", path.display());
             invalid(&what, why_unreadable(path, &error))
         })?;
 
         let path = path.to_owned();
-        Ok(Some(Self { path, text, origin }))
+        Ok(Some(Self {
+            path,
+            content,
+            origin,
+        }))
+    }
+}
+
+pub(super) type SharedFile = Result<Arc<ConfigFile>, ConfigError>;
+
+/// A file's length and time of modification.
+type Stamp = (u64, SystemTime);
+
+fn stamp(path: &Path) -> io::Result<Stamp> {
+    let metadata = path.metadata()?;
+    Ok((metadata.len(), metadata.modified()?))
+}
+
+/// Saves reading the file again for each line of a crontab, unless it has changed.
+#[derive(Default)]
+pub(crate) struct FileCache(RefCell<Vec<(FoundFile<Stamp>, SharedFile)>>);
+
+impl FileCache {
+    pub(super) fn find(&self, args: &StoreArgs, environment: &Environment) -> SharedFile {
+        let Ok(Some(found)) = FoundFile::find(args, environment, stamp) else {
+            return ConfigFile::find(args, environment);
+        };
+
+        let mut files = self.0.borrow_mut();
+        if let Some((_, file)) = files.iter().find(|(known, _)| *known == found) {
+            return file.clone();
+        }
+
+        let file = ConfigFile::find(args, environment);
+        files.push((found, file.clone()));
+        file
     }
 }
 
@@ -216,6 +274,20 @@ impl ConfigFile {
             .filter_map(|section| section.pattern.as_deref())
     }
 
+    /// Returns the sections that apply to a key, in their order.
+    pub(super) fn sections_for(&self, key: Option<&Key>) -> impl Iterator<Item = &Section> {
+        let text = key.map_or("", Key::as_str);
+        let candidates: BTreeSet<_> = (0..=text.len())
+            .filter_map(|length| self.by_prefix.get(text.get(..length)?))
+            .flatten()
+            .collect();
+
+        candidates
+            .into_iter()
+            .map(|&position| &self.sections[position])
+            .filter(move |section| section.applies_to(key))
+    }
+
     /// Returns the durations before the first section.
     pub(super) fn durations(&self) -> impl Iterator<Item = &FileEntry> {
         NAMES
@@ -224,14 +296,14 @@ impl ConfigFile {
             .filter_map(|(name, _)| self.get(name))
     }
 
-    pub(super) fn find(args: &StoreArgs, environment: &Environment) -> Result<Self, ConfigError> {
-        let Some(FileText { path, text, origin }) = FileText::find(args, environment)? else {
-            return Ok(Self::default());
+    pub(super) fn find(args: &StoreArgs, environment: &Environment) -> SharedFile {
+        let Some(found) = FoundFile::find(args, environment, read_string)? else {
+            return Ok(Arc::default());
         };
 
-        let mut file = Self::parse(&path, &text)?;
-        file.origin = Some(origin);
-        Ok(file)
+        let mut file = Self::parse(&found.path, &found.content)?;
+        file.origin = Some(found.origin);
+        Ok(Arc::new(file))
     }
 
     pub(super) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
@@ -267,6 +339,11 @@ impl ConfigFile {
                 ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
                 _ => file.entries.push(source.entry((name, value))?.checked()?),
             }
+        }
+
+        for (position, section) in file.sections.iter().enumerate() {
+            let prefix = section.prefix().to_owned();
+            file.by_prefix.entry(prefix).or_default().push(position);
         }
         Ok(file)
     }
@@ -444,6 +521,51 @@ mod tests {
         let ttl = &file.sections[0].entries[0];
         assert_eq!(ttl.origin, "c.toml, line 6");
         assert!(ttl.kind == ValueType::Number && ttl.text == "5");
+    }
+
+    #[test]
+    fn a_key_finds_every_section_that_matches_it_in_the_order_of_the_file() {
+        let patterns = [
+            "äbc", "*c", "ä?c", "äbcd", "", "äbc*", "b*", "*", "ä*d", "äbc",
+        ];
+        let text = patterns.map(|pattern| format!("[[key]]\nmatch = '{pattern}'\n"));
+        let file =
+            ConfigFile::parse(Path::new("c.toml"), &(text.concat() + "[run]")).expect("a file");
+        let found = |key: Option<&Key>| {
+            let sections = file.sections_for(key);
+            Vec::from_iter(sections.map(|it| it.pattern.as_deref().unwrap_or("[run]").to_owned()))
+        };
+
+        let key = Key::new("äbc").expect("a key");
+        assert_eq!(
+            found(Some(&key)),
+            ["[run]", "äbc", "*c", "ä?c", "äbc*", "*", "äbc"]
+        );
+        assert_eq!(found(None), ["[run]"]);
+    }
+
+    #[test]
+    fn a_file_is_read_again_only_if_it_has_changed() {
+        let on_disk = tempfile::NamedTempFile::new().expect("a file");
+        let environment = Environment::default().with("DBLOCK_CONFIG", on_disk.path());
+        let cache = FileCache::default();
+        let find = || {
+            cache
+                .find(&StoreArgs::default(), &environment)
+                .expect("a file")
+        };
+
+        let first = find();
+        // The check of a crontab also asks for the same file by an option.
+        let by_option = StoreArgs {
+            config: Some(on_disk.path().into()),
+            ..StoreArgs::default()
+        };
+        cache.find(&by_option, &environment).expect("a file");
+        assert!(Arc::ptr_eq(&first, &find()));
+
+        std::fs::write(&on_disk, "[run]").expect("a file");
+        assert!(find().has_sections());
     }
 
     #[test]

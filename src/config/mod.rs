@@ -49,7 +49,7 @@ pub(crate) use environment::{
     cron_tz, cron_zones, has_screen, has_url_variable, mail_to, preferred_hosts, search_path,
     state_directories, tz, user_input, wants_colors,
 };
-pub(crate) use file::{SYSTEM_FILE, file_for_cron};
+pub(crate) use file::{FileCache, SYSTEM_FILE, file_for_cron};
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::file_lints;
 pub(crate) use secret::protect;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::ValueEnum as _;
 
 use super::environment::Environment;
-use super::file::{ConfigFile, FileText, file_for_caller};
+use super::file::{ConfigFile, FileCache, FoundFile, SharedFile, file_for_caller};
 use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
@@ -18,7 +18,7 @@ use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
 use crate::masking::without_passwords;
 use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand};
-use crate::system::files::{expand_home, is_stream};
+use crate::system::files::{expand_home, is_stream, read_string};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -65,7 +65,7 @@ pub(crate) struct Sources {
     args: StoreArgs,
     environment: Environment,
     /// Read on first use: `dblock check` in a job must work without access to it.
-    file: OnceLock<Result<ConfigFile, ConfigError>>,
+    file: OnceLock<SharedFile>,
     reads_password: bool,
 }
 
@@ -95,16 +95,28 @@ impl Sources {
         sources
     }
 
+    /// Reads the configuration file now, and shares it with other sources that have the same one.
+    pub(crate) fn with_file_from(mut self, cache: &FileCache) -> Self {
+        self.file = cache.find(&self.args, &self.environment).into();
+        self
+    }
+
     pub(crate) fn file(&self) -> Result<&ConfigFile, ConfigError> {
         self.file
             .get_or_init(|| ConfigFile::find(&self.args, &self.environment))
-            .as_ref()
+            .as_deref()
             .map_err(Clone::clone)
     }
 
     /// Returns whether there is a configuration file that this user can read, valid or not.
     pub(crate) fn has_readable_file(&self) -> bool {
-        matches!(FileText::find(&self.args, &self.environment), Ok(Some(_)))
+        match self.file() {
+            Ok(file) => !file.path().as_os_str().is_empty(),
+            Err(_) => matches!(
+                FoundFile::find(&self.args, &self.environment, read_string),
+                Ok(Some(_))
+            ),
+        }
     }
 
     /// Returns the password file that the configuration file names.

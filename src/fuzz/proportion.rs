@@ -1,4 +1,4 @@
-//! A test that the work on a command takes time in proportion to its length.
+//! Tests that work takes time in proportion to the size of its input.
 
 use std::time::Duration;
 
@@ -69,13 +69,24 @@ pub(crate) fn assert_for_all_shapes(work: impl Fn(&str)) {
     for shape in SHAPES.trim().lines() {
         let short = command(shape, SHORT);
         let long = command(shape, SHORT * GROWTH as usize);
-        // Time that grows with the square would be four times the limit.
-        let is_in_proportion = |_| {
-            let limit = cpu_time(|| work(&short)) * GROWTH * 4 + Duration::from_millis(20);
-            cpu_time(|| work(&long)) <= limit
-        };
-        assert!((0..3).any(is_in_proportion), "{shape} takes too long");
+        assert_in_proportion(shape, || work(&short), || work(&long));
     }
+}
+
+/// Asserts that the work on many items takes no more than its share of time, compared with `few`.
+pub(crate) fn assert_linear(what: &str, few: u32, work: impl Fn(u32)) {
+    // What is set up on first use would raise the limit.
+    work(1);
+    assert_in_proportion(what, || work(few), || work(few * GROWTH));
+}
+
+fn assert_in_proportion(what: &str, small: impl Fn(), large: impl Fn()) {
+    // Time that grows with the square would be four times the limit.
+    let is_in_proportion = |_| {
+        let limit = cpu_time(&small) * GROWTH * 4 + Duration::from_millis(20);
+        cpu_time(&large) <= limit
+    };
+    assert!((0..3).any(is_in_proportion), "{what} takes too long");
 }
 
 fn command(shape: &str, length: usize) -> String {

@@ -10,7 +10,7 @@ use nix::unistd::{Gid, User, geteuid, getgrouplist};
 
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::commands::settings_check;
-use crate::config::{self, ConfigError, Sources};
+use crate::config::{self, ConfigError, FileCache, Sources};
 use crate::crontab::{self, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
 use crate::job::child;
 use crate::lock::Key;
@@ -25,6 +25,7 @@ const SCRIPT_MAX: u64 = 64 << 10;
 pub(in crate::commands) struct Machine {
     store: StoreArgs,
     name: String,
+    files: FileCache,
     /// The user that runs lines without a user field, if different from the caller.
     pub(super) owner: Option<String>,
 }
@@ -57,6 +58,7 @@ impl Machine {
         Self {
             store: store.clone(),
             name: config::claimant(&[], None).host,
+            files: FileCache::default(),
             owner: None,
         }
     }
@@ -113,7 +115,7 @@ impl Machine {
         // The crontab may be meant for another machine, which has other users.
         let account = self.account(launch.user).or_else(|| self.account(None))?;
         let variables = account.variables(launch.settings());
-        Some(Sources::with_variables(&launch.store, variables))
+        Some(Sources::with_variables(&launch.store, variables).with_file_from(&self.files))
     }
 
     /// Returns where the shell of a user with this `PATH` would look for a file.
@@ -269,7 +271,9 @@ impl CronHost for Machine {
         }
         let given = match password_file {
             Some(file) => PathBuf::from(file),
-            None => Sources::new(&store).password_file()?,
+            None => Sources::new(&store)
+                .with_file_from(&self.files)
+                .password_file()?,
         };
         let path = user.dir.join(given.strip_prefix("~").unwrap_or(&given));
 
@@ -313,4 +317,24 @@ fn has_permission(user: &User, groups: &[Gid], path: &Path, bit: u32) -> bool {
         0
     };
     metadata.mode() & (bit << shift) != 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fuzz::proportion;
+
+    #[test]
+    fn a_crontab_and_its_settings_are_checked_in_linear_time() {
+        proportion::assert_linear("a crontab with a section for each line", 8, |count| {
+            let file = settings_check::tests::file_with_sections(count);
+            let mut text = format!("DBLOCK_CONFIG={}\n", file.path().display());
+            text.extend((0..count).map(|job| format!("0 * * * * dblock run -k job-{job} job\n")));
+
+            let machine = Machine::new(&StoreArgs::default());
+            let table = Table::read(&text, Some(Format::User), &machine).expect("a crontab");
+            crontab::check(&table, &machine);
+            assert!(crontab::advice_on_settings(&table, &machine).is_empty());
+        });
+    }
 }

@@ -1,12 +1,11 @@
 //! The findings about the configuration file. They are warnings, because scripts rely on the exit
 //! status, which has never depended on them.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::commands::settings_check::refusal;
+use crate::commands::settings_check::refusals_for_all_keys;
 use crate::config::{ConfigError, Sources};
 use crate::store::Finding;
 use crate::system::shell::quote;
@@ -17,10 +16,7 @@ pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
     let file = sources.file()?;
     let mut findings = Vec::from_iter(open_to_everybody(file.path()));
 
-    // A pattern is a key that matches its own section.
-    let keys = file.patterns().chain(["dblock-doctor"]);
-    let refusals = keys.filter_map(|key| refusal(sources, &[format!("--key={key}")]));
-    for why in BTreeSet::from_iter(refusals) {
+    for why in refusals_for_all_keys(sources) {
         findings.push(Finding::warning(
             SETTINGS,
             why,

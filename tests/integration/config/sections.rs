@@ -7,6 +7,9 @@ use crate::commands::doctor::findings;
 use crate::support::dblock::PROGRAM;
 use crate::support::store::TestStore;
 
+/// A slip only if the job's line lacks `--slots`. The doctor is not shown that line.
+const NEEDS_AN_OPTION: &str = "[run]\nslot-by = 'a'";
+
 /// Sections, and a word of the refusal if they have a slip.
 const CASES: &[(&str, Option<&str>)] = &[
     ("[run]", None),
@@ -26,7 +29,7 @@ const CASES: &[(&str, Option<&str>)] = &[
         Some("--at-most-once"),
     ),
     ("[run]\nslot-by = 'a'\nslots = 2", None),
-    ("[run]\nslot-by = 'a'", Some("--slots")),
+    (NEEDS_AN_OPTION, Some("--slots")),
     // Of two options that exclude each other, the later one counts.
     ("[run]\nwait = true\nno-wait = true", None),
 ];
@@ -61,10 +64,11 @@ fn the_doctor_and_the_check_agree_with_run_and_keep_their_status() {
             table.display()
         );
         let check = call(&check).run().code(0);
-        for said in [
-            run.stderr_text(),
-            &String::from_iter(by_doctor),
-            check.stderr_text(),
+        let slip_in_file = slip.filter(|_| *sections != NEEDS_AN_OPTION);
+        for (said, slip) in [
+            (run.stderr_text(), *slip),
+            (&String::from_iter(by_doctor), slip_in_file),
+            (check.stderr_text(), *slip),
         ] {
             match slip {
                 Some(word) => assert!(said.contains(word), "{sections}: {said}"),
