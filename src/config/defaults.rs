@@ -15,7 +15,7 @@ use super::sourced::{ConfigError, invalid, nearest, unknown};
 use crate::cli;
 use crate::cli::values::takes_duration;
 use crate::durations::advice_on_months;
-use crate::lock::Key;
+use crate::lock::{Key, Ttl};
 
 /// The definition of `run`, which has every option that can have a default.
 pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| definition("run"));
@@ -99,6 +99,17 @@ impl ConfigFile {
                 .try_for_each(|entry| check(entry).map_err(|why| invalid(&entry.origin, why)))
         };
         self.section_check.get_or_init(check_all).clone()
+    }
+
+    /// Returns the shortest valid `ttl` of any section, with its file and line.
+    pub(crate) fn shortest_ttl(&self) -> Option<(Ttl, String)> {
+        self.sections
+            .iter()
+            .flat_map(|section| &section.entries)
+            .filter(|entry| entry.name == "ttl")
+            .filter_map(|entry| Some((Ttl::new(entry.duration().ok()?).ok()?, &*entry.origin)))
+            .min_by_key(|(ttl, _)| *ttl)
+            .map(|(ttl, origin)| (ttl, origin.to_owned()))
     }
 }
 
@@ -328,6 +339,15 @@ mod tests {
         let args = ["dblock", "acquire", "-k", "k"];
         let line = line("[run]\nttl = 5\non-lost = 'x'\n", &args, "k");
         assert_eq!(line.expect("a line"), "--ttl=5 -k k");
+    }
+
+    #[test]
+    fn the_shortest_ttl_may_be_in_any_section() {
+        let text = "[run]\nttl = '1m'\ntimeout = 1\n[[key]]\nmatch = 'a'\nttl = 5\n\
+                    [[key]]\nmatch = 'b'\nttl = '1ms'\n";
+        let file = ConfigFile::parse(Path::new("c.toml"), text).expect("a file");
+        let (ttl, origin) = file.shortest_ttl().expect("a TTL");
+        assert_eq!((ttl.get().as_secs(), &*origin), (5, "c.toml, line 6"));
     }
 
     #[test]

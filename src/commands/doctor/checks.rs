@@ -13,7 +13,7 @@ use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
 use crate::output::text::plain;
 use crate::schedule::ScheduleState;
-use crate::store::{Finding, JOBS, ORIGIN};
+use crate::store::{Finding, JOBS, ORIGIN, Severity};
 use crate::system::moment::{HostTime, StoreTime};
 use crate::views::JOBS_LISTED;
 
@@ -120,9 +120,25 @@ pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
     ))
 }
 
+/// The settings that say how fast a server has to be.
+#[derive(Clone, Copy)]
+pub(super) struct Timing<'a> {
+    /// The doctor's own `--ttl`.
+    pub(super) ttl: Ttl,
+    /// The shortest `ttl` in the configuration file, with the file and the line.
+    pub(super) ttl_setting: Option<&'a (Ttl, String)>,
+    pub(super) connect_timeout: Duration,
+    pub(super) has_password_command: bool,
+}
+
+/// Returns how long a holder with this TTL waits for an answer.
+pub(super) fn call_limit(ttl: Ttl) -> Duration {
+    Timeline::fitting(ttl, None).call_limit()
+}
+
 /// Checks that the server is fast enough for this TTL.
-pub(super) fn latency(trial: Trial, ttl: Ttl, timeline: &Timeline) -> Finding {
-    let limit = timeline.call_limit();
+pub(super) fn latency(trial: Trial, ttl: Ttl) -> Finding {
+    let limit = call_limit(ttl);
     let slowest = trial.slowest_call();
     let observed = format!(
         "acquired in {}, renewed in {}, released in {}; with a TTL of {} the limit per call is {}",
@@ -145,9 +161,70 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, timeline: &Timeline) -> Finding {
     }
 }
 
+/// Returns the ways in which a server is too slow although [`latency`] has not failed it. Only a slow
+/// login is a failure: scripts rely on the exit status, which has never depended on the others.
+pub(super) fn too_slow(login: Duration, trial: Option<Trial>, timing: Timing<'_>) -> Vec<Finding> {
+    // The time may be the command's, and a holder does not wait long for that.
+    let login_of_holder = if timing.has_password_command {
+        Duration::ZERO
+    } else {
+        login
+    };
+
+    let mut findings = Vec::from_iter(slow_login(login_of_holder, timing.ttl));
+    if let Some((ttl, origin)) = timing.ttl_setting
+        && *ttl < timing.ttl
+    {
+        findings.extend(short_ttl_setting(login_of_holder, trial, *ttl, origin));
+    }
+    if let Some(trial) = trial {
+        findings.extend(slow_grant(login + trial.acquire, timing.connect_timeout));
+    }
+    findings
+}
+
+/// Checks a `ttl` of the configuration file by the same rules as `--ttl`.
+fn short_ttl_setting(
+    login: Duration,
+    trial: Option<Trial>,
+    ttl: Ttl,
+    origin: &str,
+) -> Option<Finding> {
+    let (what, length, why) = match trial.map(|trial| (trial, latency(trial, ttl))) {
+        Some((trial, finding)) if finding.severity != Severity::Ok => {
+            ("call", trial.slowest_call(), finding.why)
+        }
+        _ => ("login", login, slow_login(login, ttl)?.why),
+    };
+
+    let observed = format!(
+        "{origin}: a ttl of {} allows {} for a {what}, and one took {}",
+        humantime::format_duration(ttl.get()),
+        humantime::format_duration(call_limit(ttl)),
+        millis(length),
+    );
+    let remedy = format!("raise that ttl to at least ten times the duration of a {what}");
+    Some(Finding::warning("latency", observed, why, remedy))
+}
+
+/// Checks that a run gets its lease in time. Its connect timeout covers the login and the first answer.
+fn slow_grant(grant: Duration, connect_timeout: Duration) -> Option<Finding> {
+    if grant < connect_timeout {
+        return None;
+    }
+
+    let (grant, limit) = (millis(grant), humantime::format_duration(connect_timeout));
+    Some(Finding::warning(
+        "latency",
+        format!("a login and a grant took {grant} together, and connect-timeout is {limit}"),
+        "a run without --every may give up with status 69, before its job starts",
+        "raise connect-timeout to at least twice that time",
+    ))
+}
+
 /// Checks that a holder which has lost its connection can log in again in time.
-pub(super) fn slow_login(login: Duration, timeline: &Timeline) -> Option<Finding> {
-    let limit = timeline.call_limit();
+fn slow_login(login: Duration, ttl: Ttl) -> Option<Finding> {
+    let limit = call_limit(ttl);
     if login < limit {
         return None;
     }
@@ -285,7 +362,6 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::Severity;
 
     fn ttl(seconds: u64) -> Ttl {
         Ttl::new(Duration::from_secs(seconds)).expect("a TTL")
@@ -343,13 +419,75 @@ mod tests {
                 renew: Duration::ZERO,
                 release: Duration::ZERO,
             };
-            let line = Timeline::new(ttl(seconds), None).expect("it fits");
-            latency(trial, ttl(seconds), &line).severity
+            latency(trial, ttl(seconds)).severity
         };
         assert_eq!(severity(100, 2), Severity::Ok);
         assert_eq!(severity(400, 2), Severity::Warning);
         assert_eq!(severity(700, 2), Severity::Failure);
         assert_eq!(severity(700, 30), Severity::Ok);
+    }
+
+    fn usual_timing() -> Timing<'static> {
+        Timing {
+            ttl: ttl(30),
+            ttl_setting: None,
+            connect_timeout: Duration::from_secs(5),
+            has_password_command: false,
+        }
+    }
+
+    /// Returns what is seen of a login and of calls that take so many milliseconds.
+    fn warnings(login: u64, call: u64, timing: Timing<'_>) -> Vec<String> {
+        let [login, call] = [login, call].map(Duration::from_millis);
+        let trial = Trial {
+            acquire: call,
+            renew: call,
+            release: call,
+        };
+
+        let findings = too_slow(login, Some(trial), timing);
+        assert!(findings.iter().all(|it| it.severity == Severity::Warning));
+        findings.into_iter().map(|finding| finding.seen).collect()
+    }
+
+    #[test]
+    fn a_ttl_setting_that_is_too_short_is_a_warning() {
+        let setting = (ttl(1), "c.toml, line 2".to_owned());
+        let timing = Timing {
+            ttl_setting: Some(&setting),
+            ..usual_timing()
+        };
+        assert!(warnings(200, 100, timing).is_empty());
+        assert_eq!(
+            warnings(900, 300, timing),
+            ["c.toml, line 2: a ttl of 1s allows 300ms for a call, and one took 300.0 ms"]
+        );
+        assert_eq!(
+            warnings(900, 100, timing),
+            ["c.toml, line 2: a ttl of 1s allows 300ms for a login, and one took 900.0 ms"]
+        );
+    }
+
+    #[test]
+    fn a_grant_that_outlasts_the_connect_timeout_is_a_warning() {
+        assert!(warnings(3000, 1000, usual_timing()).is_empty());
+        assert_eq!(
+            warnings(4500, 1500, usual_timing()),
+            ["a login and a grant took 6000.0 ms together, and connect-timeout is 5s"]
+        );
+    }
+
+    #[test]
+    fn a_password_command_counts_for_the_connect_timeout_but_not_for_a_ttl() {
+        let setting = (ttl(1), "c.toml, line 2".to_owned());
+        let timing = Timing {
+            ttl: ttl(3),
+            ttl_setting: Some(&setting),
+            has_password_command: true,
+            ..usual_timing()
+        };
+        assert!(warnings(4000, 100, timing).is_empty());
+        assert_eq!(warnings(4900, 100, timing).len(), 1);
     }
 
     #[test]

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Error};
 
-use super::checks::{self, Offset};
+use super::checks::{self, Offset, Timing};
 use crate::commands::probe::in_background;
-use crate::commands::trial::{trial, unavailable};
-use crate::lease::Timeline;
+use crate::commands::trial::{Trial, trial, unavailable};
 use crate::lock::Ttl;
 use crate::store::{
     CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE, phrases,
@@ -32,8 +31,8 @@ pub(super) struct HostFindings {
     /// The connection for the trial, if the login has worked and the host accepts writes. A new one
     /// would count the login as a part of a call, which it is not for a job.
     store: Option<Box<dyn Store>>,
-    /// How long the server took for the login, if that is known.
-    pub(super) login: Option<Duration>,
+    /// How long the first login took, with any `password-command`. A lock file has none.
+    login: Option<Duration>,
     pub(super) findings: Vec<Finding>,
     pub(super) offset: Option<Offset>,
     /// The host and its cluster, if it accepts writes.
@@ -77,19 +76,18 @@ impl HostFindings {
         &mut self,
         endpoint: &dyn Endpoint,
         limits: Limits,
-        ttl: Ttl,
-        timeline: &Timeline,
+        timing: Timing<'_>,
     ) -> Result<(), Error> {
         if let Some(store) = self.store.take()
             && !self.is_replica()
         {
-            let mut findings = watched_trial(store, endpoint, limits, ttl, timeline)?;
+            let (mut findings, trial) = watched_trial(store, endpoint, limits, timing.ttl)?;
+            let first = self.login.unwrap_or_default();
             if findings.iter().all(|it| it.severity != Severity::Failure)
-                && let Some(first) = self.login
-                && checks::slow_login(first, timeline).is_some()
+                && !checks::too_slow(first, trial, timing).is_empty()
             {
                 let login = faster_login(first, endpoint, limits);
-                findings.extend(checks::slow_login(login, timeline));
+                findings.extend(checks::too_slow(login, trial, timing));
             }
 
             for finding in findings {
@@ -226,8 +224,7 @@ fn watched_trial(
     endpoint: &dyn Endpoint,
     limits: Limits,
     ttl: Ttl,
-    timeline: &Timeline,
-) -> Result<Vec<Finding>, Error> {
+) -> Result<(Vec<Finding>, Option<Trial>), Error> {
     let result = in_background(store, trial).context("cannot start a thread")?;
     let mut watcher = endpoint.open(limits);
 
@@ -251,7 +248,7 @@ fn watched_trial(
 
     // A distant server is slow too, but that hinders no job whose TTL allows for it.
     let is_too_slow = match &outcome {
-        Ok(trial) => trial.is_some_and(|trial| trial.slowest_call() >= timeline.call_limit()),
+        Ok(trial) => trial.is_some_and(|trial| trial.slowest_call() >= checks::call_limit(ttl)),
         Err(error) => error.is_retryable(),
     };
 
@@ -260,8 +257,8 @@ fn watched_trial(
         let has_tables = endpoint.offers().schema.is_some();
         findings.push(checks::slow_trial(&blockers, &failure, has_tables));
     }
-    match outcome {
-        Ok(Some(trial)) => findings.push(checks::latency(trial, ttl, timeline)),
+    match &outcome {
+        Ok(Some(trial)) => findings.push(checks::latency(*trial, ttl)),
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server has just started or may have lost data, and grants no lease yet",
@@ -270,7 +267,7 @@ fn watched_trial(
         )),
         Err(error) => findings.push(Finding::failure(
             "trial",
-            without_statements(&error),
+            without_statements(error),
             "a lease could not be acquired, renewed and released",
             advice(
                 endpoint,
@@ -280,7 +277,7 @@ fn watched_trial(
             ),
         )),
     }
-    Ok(findings)
+    Ok((findings, outcome.ok().flatten()))
 }
 
 /// Returns an error without the statements that mend it. The finding about the schema has them.

@@ -7,6 +7,7 @@ mod trial_job;
 
 use anyhow::Error;
 
+use self::checks::Timing;
 use self::host::{HostFindings, visit};
 use super::crontab::machine::Machine;
 use super::destination::screen;
@@ -18,19 +19,23 @@ use crate::config::{HistoryKeep, Settings};
 use crate::durations::FOREVER;
 use crate::exit::{Exit, Status};
 use crate::health::Overview;
-use crate::lease::Timeline;
-use crate::lock::Ttl;
 use crate::output;
 use crate::store::{Finding, GROWTH, Severity, TRIMMING};
 use crate::views;
 
 pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
-    let timeline = Timeline::new(args.ttl, None)?;
     // Run the test job first, because it forks, and no thread may exist yet.
     let this_host = trial_job::finding();
 
+    let ttl_setting = session.sources.file()?.shortest_ttl();
     let settings = session.settings()?;
-    let hosts = Hosts::visit_all(settings, args.ttl, &timeline)?;
+    let timing = Timing {
+        ttl: args.ttl,
+        ttl_setting: ttl_setting.as_ref(),
+        connect_timeout: settings.connect_timeout,
+        has_password_command: settings.password_command.is_some(),
+    };
+    let hosts = Hosts::visit_all(settings, timing)?;
     let has_several_hosts = hosts.are_several();
     let mut findings = hosts.into_findings(settings);
     let about_settings = settings::findings(&session.sources)?;
@@ -87,7 +92,7 @@ struct Hosts {
 
 impl Hosts {
     /// Returns an error only if no host can be reached.
-    fn visit_all(settings: &Settings, ttl: Ttl, timeline: &Timeline) -> Result<Self, Error> {
+    fn visit_all(settings: &Settings, timing: Timing<'_>) -> Result<Self, Error> {
         let limits = trial::limits(settings);
         let store = &*settings.endpoint;
         let listed = store.hosts();
@@ -104,14 +109,10 @@ impl Hosts {
         let mut endpoints = Vec::new();
         let mut unreached = Vec::new();
         for (name, endpoint) in hosts {
-            match visit(&name, endpoint, limits, ttl) {
+            match visit(&name, endpoint, limits, timing.ttl) {
                 Ok(mut host) => {
                     if are_several && !host.is_examined() {
                         host.leave_out();
-                    }
-                    // The time may be the command's, and a holder does not wait long for that.
-                    if settings.password_command.is_some() {
-                        host.login = None;
                     }
                     reached.push(host);
                     endpoints.push(endpoint);
@@ -122,7 +123,7 @@ impl Hosts {
 
         if !may_hide_a_replica(&reached) {
             for (host, endpoint) in reached.iter_mut().zip(endpoints) {
-                host.try_a_lease(endpoint, limits, ttl, timeline)?;
+                host.try_a_lease(endpoint, limits, timing)?;
             }
         }
 

@@ -465,6 +465,20 @@ fn a_login_that_is_too_slow_for_the_ttl_is_a_failure() {
 }
 
 #[test]
+fn a_ttl_in_the_file_that_is_too_short_for_the_server_is_a_warning() {
+    let store = TestStore::on_one_server();
+    let (url, proxy) = store.proxy();
+    proxy.delay_logins(Duration::from_millis(300));
+    let settings = store.file("config.toml");
+    std::fs::write(&settings, "[[key]]\nmatch = 'a'\nttl = '1s'").expect("a file");
+
+    let call = doctor(&url).env("DBLOCK_CONFIG", &settings);
+    let found = complains(call, 0, &[("latency", "warning")]);
+    let names_the_line = |seen: &str| seen.contains("config.toml, line 3: a ttl of 1s");
+    assert!(found.iter().any(|it| names_the_line(&it.2)), "{found:?}");
+}
+
+#[test]
 fn a_server_that_has_to_wake_up_is_judged_by_a_second_login() {
     let store = TestStore::on_one_server();
     let (url, proxy) = store.proxy();
