@@ -70,12 +70,6 @@ impl Gateway {
     ) -> Result<Result<Body, GatewayError>> {
         let kept = self.open.take().filter(|open| !open.stream.is_closed());
         let is_new = kept.is_none();
-        // A holder cannot spare a timeout to find out about its token: if the server was restored,
-        // another job may be running already.
-        if is_new && self.dialer.is_holding {
-            self.login.take();
-        }
-
         let mut open = self.dialer.resume(kept, |dial| log_in(dial, &self.login))?;
         let answer = open.ask(path, request).map_err(|error| {
             // A connection to a proxy can outlast the restore.

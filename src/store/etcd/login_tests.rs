@@ -136,8 +136,10 @@ fn a_watch_drops_a_token_that_gets_no_answer() {
     assert!(lost <= 1, "{lost}");
 }
 
+/// If it logged in at once, a short disconnection would cost the server a bcrypt hash for each
+/// running job, within the time for its renewal.
 #[test]
-fn a_holder_that_reconnects_logs_in_again_without_waiting_for_a_timeout() {
+fn a_holder_that_reconnects_tries_its_token_once() {
     let lost = requests_lost_to_a_restore(Etcd::default(), |gateway| read(gateway, true));
-    assert_eq!(lost, 0);
+    assert_eq!(lost, 1);
 }
