@@ -66,6 +66,7 @@ fn view(snapshot: &Snapshot, waiter: &Waiter) -> QueueView {
         .map(|&(id, cell)| WaiterAhead {
             id: id.clone(),
             version: cell.version,
+            waiting: snapshot.since(cell.made_at),
             is_disconnected: false,
         })
         .collect();

@@ -206,7 +206,7 @@ impl Snapshot {
         })
     }
 
-    fn since(&self, time: i64) -> Duration {
+    pub(super) fn since(&self, time: i64) -> Duration {
         millis(self.now.saturating_sub(time))
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::client::ReconnectingClient;
 use super::sql::{SQL, UNFLUSHED, begin_housekeeping, identifier};
-use crate::lock::{Holder, Key, Owner, Request, Waiter};
+use crate::lock::{Holder, Key, Owner, Request, Waiter, millis};
 use crate::store::queue::{
     HEARTBEAT, LookPlan, POLL_OUTSIDE_QUEUE, Pace, Queue, QueueView, WaiterAhead, Wake,
     poll_by_place,
@@ -130,7 +130,8 @@ impl PostgresQueue {
         };
         let select_rows = ReconnectingClient::select_locks(&SQL.of_keys([&waiter.key]));
         let queue = packet.push(format!(
-            "SELECT waiter_id, seen, backend, {IS_PRESENT} AS is_present {} ORDER BY place",
+            "SELECT waiter_id, seen, {}-since AS waiting_ms, backend, {IS_PRESENT} AS is_present {} ORDER BY place",
+ SQL.clock,
             from_waiters(&waiter.key)
         ));
         let rows = packet.push(&select_rows);
@@ -241,6 +242,7 @@ fn read_waiters(answer: &StatementResult) -> Result<Vec<Listed>> {
         let waiter = WaiterAhead {
             id: Owner::from_store(row.text("waiter_id")?),
             version: row.count("seen")?,
+            waiting: millis(row.number("waiting_ms")?),
             is_disconnected: row.count("is_present")? == 0,
         };
         let backend = row.optional("backend")?;

@@ -2,13 +2,14 @@
 //!
 //! A waiter's *rivals* are those ahead of it who could take a free slot now. It may try if there is
 //! room for all of them and for itself. So it never waits for somebody whose own slot is taken, and
-//! a reader waits only for writers.
+//! a reader waits only for writers. The one exception keeps writers with `--slots` from starving a
+//! reader: see [`Vacancy::is_draining_for`].
 //!
 //! A rival that is alive soon does one of two things: it takes its slot, or it defers to a rival of
 //! its own and renews its entry at each look. One that does neither in time is presumed dead. The
 //! time runs for all rivals at once, so a row of dead waiters costs no more than one.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::time::Duration;
 
 use super::timers::Patience;
@@ -36,6 +37,7 @@ pub(super) struct Rivals {
 
 #[derive(Clone, Copy, Debug)]
 struct Rival {
+    place: usize,
     version: u64,
     /// When it has to have taken its slot, or renewed its entry.
     deadline: Tick,
@@ -52,28 +54,36 @@ impl Rivals {
         patience: Patience,
         now: Tick,
     ) -> Verdict {
-        let earlier = std::mem::take(self);
+        let mut earlier = std::mem::take(self);
         if !vacancy.admits(demand) {
             return Verdict::Sleep;
         }
+        if ahead.iter().any(|it| vacancy.is_draining_for(it)) {
+            return Verdict::Defer(Duration::MAX);
+        }
 
-        let vacant_throughout = earlier.vacant_throughout(&vacancy, ahead);
+        let mut seen = Vec::new();
+        for waiter in ahead.iter().filter(|it| vacancy.admits(it.demand())) {
+            seen.push((waiter, earlier.by_id.remove(&waiter.id)));
+        }
+
         let mut living = Vec::new();
         let mut overtaken = Vec::new();
-        for waiter in ahead.iter().filter(|it| vacancy.admits(it.demand())) {
-            let rival = match earlier.by_id.get(&waiter.id) {
-                Some(rival) if vacant_throughout.admits(waiter.demand()) => {
-                    rival.updated(waiter, patience, now)
-                }
-                _ => Rival::new(waiter, now + patience.for_first_sign),
+        for (place, (waiter, before)) in seen.into_iter().enumerate() {
+            let rival = match before.filter(|it| earlier.had_its_chance(it, waiter, &vacancy)) {
+                Some(rival) => rival.updated(waiter, patience, now),
+                None => Rival::new(waiter, now + patience.for_first_sign),
             };
-            self.by_id.insert(waiter.id.clone(), rival);
+            self.by_id
+                .insert(waiter.id.clone(), Rival { place, ..rival });
 
-            if !rival.is_overdue {
-                living.push(waiter.demand());
-            } else if waiter.id.demand().is_some() || demand.slot().is_none() {
-                // Where `--slot-by` is in use, an id without a demand most likely wants another slot.
-                overtaken.push(waiter.clone());
+            // With `--slot-by`, an id without a demand may want this very slot, or only another one.
+            let is_unclear = waiter.id.demand().is_none() && demand.slot().is_some();
+            match (rival.is_overdue, is_unclear) {
+                (false, false) => living.push(waiter.demand()),
+                (false, true) => living.push(demand),
+                (true, false) => overtaken.push(waiter.clone()),
+                (true, true) => {}
             }
         }
 
@@ -87,25 +97,29 @@ impl Rivals {
         Verdict::Defer(pending.map(|rival| rival.deadline).min().unwrap_or(now) - now)
     }
 
-    /// Returns what has been vacant all the time since this look. A rival that has left the queue
-    /// may have run a short job meanwhile, and then the others had no reason to respond.
-    fn vacant_throughout(&self, vacancy: &Vacancy, ahead: &[WaiterAhead]) -> Vacancy {
-        let still_waiting: HashSet<_> = ahead.iter().map(|waiter| &waiter.id).collect();
-        let mut vacant = vacancy.intersection(&self.vacancy);
-
-        for id in self.by_id.keys().filter(|id| !still_waiting.contains(id)) {
-            match id.demand().and_then(Demand::slot) {
-                Some(slot) => vacant.take(slot),
-                None => return Vacancy::default(),
-            }
+    /// Returns whether a rival has had a free slot ever since this look. Only those who are no
+    /// rivals any more are left in `self`. One who was ahead of it may have taken that slot, and
+    /// have finished already.
+    fn had_its_chance(&self, rival: &Rival, waiter: &WaiterAhead, vacancy: &Vacancy) -> bool {
+        let gone = self.by_id.iter().filter(|(_, it)| it.place < rival.place);
+        let wanted = Vec::from_iter(gone.map(|(id, _)| id.demand().and_then(Demand::slot)));
+        let mut untouched = vacancy.intersection(&self.vacancy);
+        for slot in wanted.iter().flatten() {
+            untouched.take(*slot);
         }
-        vacant
+
+        // Ids without a demand may be a moving queue for another slot, where their leases then show.
+        let have_gone_elsewhere = waiter.id.demand().is_none()
+            && self.by_id.len() <= vacancy.new_writers_since(&self.vacancy);
+        let are_accounted_for = !wanted.contains(&None) || have_gone_elsewhere;
+        wanted.is_empty() || (are_accounted_for && untouched.admits(waiter.demand()))
     }
 }
 
 impl Rival {
     fn new(waiter: &WaiterAhead, deadline: Tick) -> Self {
         Self {
+            place: 0,
             version: waiter.version,
             deadline,
             is_overdue: false,

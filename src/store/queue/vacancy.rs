@@ -1,8 +1,10 @@
 //! What a key has room for. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use crate::lock::{Demand, Holder, SHARED_SLOTS, State};
+use super::view::WaiterAhead;
+use crate::lock::{Demand, Holder, SHARED_SLOTS, State, Token};
 
 /// The leases that waiters could ask for now.
 #[derive(Clone, Debug, Default)]
@@ -12,6 +14,8 @@ pub(super) struct Vacancy {
     pub slots: BTreeSet<u16>,
     /// How many more readers may enter.
     pub readers: usize,
+    /// For how long each writer has had its slot.
+    writers: BTreeMap<Token, Duration>,
 }
 
 impl Vacancy {
@@ -20,6 +24,7 @@ impl Vacancy {
         let mut vacancy = Self {
             slots: (0..slots).collect(),
             readers: SHARED_SLOTS.len(),
+            ..Self::default()
         };
 
         for row in rows {
@@ -30,6 +35,7 @@ impl Vacancy {
                 vacancy.readers = vacancy.readers.saturating_sub(1);
             } else if takes_slot {
                 vacancy.take(row.grant.slot);
+                vacancy.writers.insert(row.grant.token, row.held);
             }
         }
         vacancy
@@ -47,6 +53,20 @@ impl Vacancy {
             Demand::Slot(slot) => self.slots.contains(&slot),
             Demand::Shared => self.readers > 0,
         }
+    }
+
+    /// Returns whether writers have to let their slots run empty for a reader ahead. They may pass it
+    /// while a writer that was there before it still holds a slot. Otherwise they could starve it.
+    pub(super) fn is_draining_for(&self, waiter: &WaiterAhead) -> bool {
+        let oldest = self.writers.values().max();
+        waiter.demand() == Demand::Shared && oldest.is_some_and(|held| *held < waiter.waiting)
+    }
+
+    pub(super) fn new_writers_since(&self, earlier: &Self) -> usize {
+        let tokens = self.writers.keys();
+        tokens
+            .filter(|it| !earlier.writers.contains_key(it))
+            .count()
     }
 
     /// Returns whether a waiter can go without taking anything from the waiters `ahead`. All of them
@@ -70,6 +90,7 @@ impl Vacancy {
         Self {
             slots: &self.slots & &earlier.slots,
             readers: self.readers.min(earlier.readers),
+            ..Self::default()
         }
     }
 }

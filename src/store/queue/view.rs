@@ -41,6 +41,7 @@ pub(in crate::store) struct WaiterAhead {
     pub id: Owner,
     /// Changes whenever the waiter renews its entry.
     pub version: u64,
+    pub waiting: Duration,
     /// Whether the server has lost the waiter's connection.
     pub is_disconnected: bool,
 }

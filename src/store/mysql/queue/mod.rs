@@ -413,6 +413,7 @@ impl MysqlQueue {
             ahead.extend(earlier.iter().map(|other| WaiterAhead {
                 id: other.id.clone(),
                 version: other.seen,
+                waiting: other.waiting,
                 is_disconnected: is_gone(other),
             }));
         }

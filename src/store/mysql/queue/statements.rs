@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Holder, Key, Owner};
+use crate::lock::{Holder, Key, Owner, millis};
 use crate::store::WAITER_FORGOTTEN;
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::mysql::session::{Lacks, unless_galera};
@@ -131,6 +131,7 @@ pub(super) fn pass_over(waiters: &[WaiterAhead]) -> String {
 pub(super) struct Listed {
     pub id: Owner,
     pub seen: u64,
+    pub waiting: Duration,
     /// Whether the waiter holds its own lock.
     pub has_lock: bool,
 }
@@ -152,6 +153,7 @@ pub(super) struct KeyAndQueue {
 pub(super) fn select_key_and_queue(key: &Key, checks_locks: bool, lacks: Lacks) -> String {
     let rows = ReconnectingClient::select_locks(&SQL.of_keys([key]));
     let is_waiting = SQL.is_waiting(Some(key));
+    let clock = SQL.clock;
     let session = if checks_locks {
         let name = format!("CONCAT('{WAITER_LOCK}',waiter_id)");
         if_locks_work(&format!("IS_USED_LOCK({name})"), lacks)
@@ -161,9 +163,10 @@ pub(super) fn select_key_and_queue(key: &Key, checks_locks: bool, lacks: Lacks) 
 
     format!(
         "SELECT waiters.*, {session} AS waiter_session, @@max_connections AS connections, leases.* \
-         FROM (SELECT waiter_id, place, seen FROM dblock_waiter WHERE {is_waiting} AND place>0) AS waiters \
+         FROM (SELECT waiter_id, place, seen, {clock}-since AS waiting_ms FROM dblock_waiter \
+         WHERE {is_waiting} AND place>0) AS waiters \
          LEFT JOIN ({rows}) AS leases ON FALSE \
-         UNION ALL SELECT NULL, NULL, NULL, NULL, @@max_connections, leases.* FROM ({rows}) AS leases"
+         UNION ALL SELECT NULL, NULL, NULL, NULL, NULL, @@max_connections, leases.* FROM ({rows}) AS leases"
     )
 }
 
@@ -188,6 +191,7 @@ pub(super) fn read_key_and_queue(result: StatementResult) -> Result<KeyAndQueue>
         let waiter = Listed {
             id: Owner::from_store(row.text("waiter_id")?),
             seen: row.count("seen")?,
+            waiting: millis(row.number("waiting_ms")?),
             has_lock: row.optional::<u64>("waiter_session")?.is_some(),
         };
         Ok((row.number::<u64>("place")?, waiter))

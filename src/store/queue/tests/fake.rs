@@ -17,14 +17,14 @@ pub(super) fn held(slot: u16, slots: u16) -> Holder {
             key: Key::new("k").expect("a key"),
             slot,
             owner: Owner::generate(),
-            token: Token(1),
+            token: Token(u64::MAX - u64::from(slot)),
         },
         state: State::Held,
         kind: Kind::Run,
         slots,
         claimant: Claimant::default(),
         acquired_at: None,
-        held: SECOND,
+        held: Duration::ZERO,
         remaining: SECOND,
         ttl: SECOND,
         renewals: 0,
@@ -137,6 +137,7 @@ impl FakeKey {
             entry: WaiterAhead {
                 id,
                 version: 0,
+                waiting: Duration::ZERO,
                 is_disconnected: false,
             },
             demand,
@@ -168,6 +169,12 @@ impl FakeKey {
         while self.now < end {
             self.now = self.now + TICK;
             self.leases.retain(|(_, end)| self.now < *end);
+            for (row, _) in &mut self.leases {
+                row.held += TICK;
+            }
+            for waiter in &mut self.waiters {
+                waiter.entry.waiting += TICK;
+            }
             self.follow_up_intent();
             if self.wakes_the_first
                 && let Some(first) = self.waiters.first_mut()
@@ -299,7 +306,8 @@ impl FakeKey {
             .expect("a slot that nobody ahead wants")
     }
 
-    fn run(&mut self, index: usize, lease: Holder) {
+    fn run(&mut self, index: usize, mut lease: Holder) {
+        lease.grant.token = Token(2 + self.runs.len() as u64);
         let mut waiter = self.waiters.remove(index);
         let overtaken = waiter.queue.leave();
         let removed = self

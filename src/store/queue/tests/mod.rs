@@ -235,6 +235,67 @@ fn an_id_without_a_demand_wants_any_slot_but_keeps_its_place_if_it_ignores_ours(
 }
 
 #[test]
+fn writers_use_a_free_slot_behind_a_reader_but_do_not_starve_it() {
+    for seed in 0..10 {
+        let mut key = FakeKey::with_all_held(2, Pace::ByPlace, seed);
+        key.job_takes = 10 * SECOND;
+        key.pass(SECOND);
+        key.line_up(&[Shared, AnySlot, AnySlot, AnySlot]);
+
+        key.release(0);
+        key.pass(15 * SECOND);
+        assert_eq!(key.order(), [2, 3], "seed {seed}");
+
+        key.release(1);
+        key.pass(30 * SECOND);
+        assert_eq!(key.order(), [2, 3, 1, 4], "seed {seed}");
+    }
+}
+
+#[test]
+fn a_dead_waiter_is_overtaken_while_short_jobs_pass_through_another_slot() {
+    for seed in 0..10 {
+        let mut key = FakeKey::with_all_held(2, Pace::ByPlace, seed);
+        key.line_up(&[AnySlot; 20]);
+        key.waiters[0].is_stopped = true;
+        key.leases.clear();
+
+        key.pass(8 * SECOND);
+        assert!(
+            key.waiters.iter().all(|it| !it.is_stopped),
+            "seed {seed}: {key}"
+        );
+    }
+}
+
+#[test]
+fn an_id_without_a_demand_may_want_our_slot_although_another_is_free() {
+    let mut key = FakeKey::with_all_held(2, Pace::ByPlace, 0);
+    key.arrive_as(Owner::generate(), Slot(0));
+    key.pass(TICK);
+    key.leases.clear();
+
+    key.arrive(Slot(0));
+    key.pass(10 * SECOND);
+    assert_eq!(key.order(), [1, 2]);
+}
+
+#[test]
+fn a_moving_queue_of_ids_without_a_demand_does_not_keep_us_from_a_free_slot() {
+    let mut key = FakeKey::with_all_held(2, Pace::ByPlace, 0);
+    key.job_takes = 237 * TICK;
+    key.wakes_the_first = true;
+    for _ in 0..14 {
+        key.arrive_as(Owner::generate(), Slot(0));
+    }
+    key.leases.clear();
+
+    key.arrive(Slot(1));
+    key.pass(10 * SECOND);
+    assert!(key.order().contains(&15), "{key}");
+}
+
+#[test]
 fn what_a_key_has_room_for() {
     let in_state = |state| Holder {
         state,

@@ -102,8 +102,8 @@ impl Story {
             let is_fair = start.slot.map_or(!left.is_empty(), |it| left.contains(&it));
             assert!(
                 is_fair,
-                "{:?} has overtaken {:?}",
-                start.demand, start.living_ahead
+                "{:?} has overtaken {:?}: {}",
+                start.demand, start.living_ahead, self.key
             );
         }
         assert_eq!(
@@ -119,13 +119,24 @@ impl Story {
         let earlier = std::mem::take(&mut self.deadlines);
         let mut living = Vec::new();
         let mut is_behind_the_dead = false;
+        let mut is_draining = false;
 
         for waiter in &key.waiters {
+            // Dead or alive, a reader holds later writers back once it has outwaited the earlier ones.
+            let mut writers = rows
+                .iter()
+                .filter(|row| row.grant.slot < key.slots)
+                .peekable();
+            is_draining |= waiter.demand == Demand::Shared
+                && writers.peek().is_some()
+                && writers.all(|row| row.held < waiter.entry.waiting);
             if waiter.is_stopped {
                 is_behind_the_dead = true;
                 continue;
             }
-            let could_start = !left_for(waiter.demand, &living, &rows, key.slots).is_empty();
+            let is_held_back = is_draining && waiter.demand != Demand::Shared;
+            let could_start =
+                !is_held_back && !left_for(waiter.demand, &living, &rows, key.slots).is_empty();
             living.push(waiter.demand);
             // A job may have come and gone within this step.
             let is_for_another_slot = |start: &Start| match (start.demand, waiter.demand) {
