@@ -2221,7 +2221,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__run)
-            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --kill-mode --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --on-success --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --once --order --shared --grace --trigger --at-most-once --prefer --help"
+            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --kill-mode --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --on-success --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --once --order --shared --grace --trigger --at-most-once --prefer --service --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

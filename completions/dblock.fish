@@ -109,6 +109,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'P
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l once -d 'Run the job only if it has never succeeded under this key; other callers wait, and exit with 0 once it has'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l shared -d 'Take a shared lock: other holders with --shared may run at the same time, but no others'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-most-once -d 'With --every and crontab fields, never start the job a second time for one due time, even after a crash'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l service -d 'The job should always be running, and is reported if it is down; implies --wait and --leftovers kill'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r -f

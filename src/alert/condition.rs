@@ -6,7 +6,9 @@ use super::inhibit::maintenance;
 use super::legacy;
 use super::memory::Causes;
 use super::notification::Alert;
-use crate::health::{AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts, Overview};
+use crate::health::{
+    AlertSeverity, Alerting, Diagnosis, DiagnosisKind, Facts, Overview, TOLERATED_DOWNTIME,
+};
 use crate::lock::{Holder, Key, State};
 use crate::schedule::is_usual;
 
@@ -34,11 +36,28 @@ pub(super) enum KeyCondition {
 }
 
 impl KeyCondition {
-    /// The first rule that applies decides: a restore, a failure within its `--grace` or a handover,
+    /// The first rule that applies decides: that for services, a restore, a failure within its `--grace` or a handover,
     /// maintenance, an outage, and then the diagnosis as it is.
     pub(super) fn of(overview: &Overview, key: &Key, causes: Causes<'_>) -> Self {
         let facts = overview.facts(key);
         let diagnosis = overview.diagnoses.get(key);
+        if let Some(service) = facts.service
+            && (facts.is_only_a_service()
+                || diagnosis.is_some_and(|it| it.kind == DiagnosisKind::Down))
+        {
+            let disruption = causes.last_disruption();
+            let is_excused =
+                disruption.is_some_and(|at| service.now.since(at) < TOLERATED_DOWNTIME);
+            return match diagnosis {
+                None if facts.is_service_up() => Self::Well,
+                Some(diagnosis) if !is_excused => Self::Firing(Alert {
+                    output: overview.output_for(key, diagnosis).cloned(),
+                    ..Alert::new(diagnosis.clone())
+                }),
+                _ => Self::Undecided,
+            };
+        }
+
         let Some(diagnosis) = diagnosis.filter(|it| is_worth_an_alert(it.kind, facts)) else {
             return Self::without_diagnosis(facts);
         };
@@ -202,7 +221,7 @@ fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
     failure.was_not_executed() && job.now.since(failure.at) < TAKEOVER && !job.is_overdue()
 }
 
-/// A job without a schedule may never end. Once it has run for hours, and for much longer than the
+/// A job without a schedule may never end, even if it lacks `--service`. Once it has run for hours, and for much longer than the
 /// run that failed, the job has got past that fault.
 fn is_running_service(facts: Facts<'_>) -> bool {
     if facts.schedule.is_some() {

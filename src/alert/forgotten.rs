@@ -97,6 +97,6 @@ impl OpenIncident {
         let succeeded_at = facts.success().map(|run| run.at);
         let resolved_at = facts.resolution().map(|(at, _)| at);
         let is_retired = self.has_had_schedule && facts.schedule.is_none();
-        succeeded_at.max(resolved_at) > Some(self.at) || is_retired
+        succeeded_at.max(resolved_at) > Some(self.at) || is_retired || facts.is_service_up()
     }
 }

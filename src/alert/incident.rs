@@ -174,6 +174,13 @@ impl Incident<'_> {
     /// Returns whether a person has ended the trouble, with `dblock retire` or `dblock resolve`.
     fn is_retired_or_resolved(&self) -> bool {
         let facts = self.facts;
+        if facts.is_only_a_service() {
+            return false;
+        }
+        if facts.service.is_none() && Sent::of(&self.entry).kind() == Some(DiagnosisKind::Down) {
+            return true;
+        }
+
         let past = facts.past;
         let is_unknown = facts.rows.is_empty() && past.last.is_none() && past.success.is_none();
         let has_lost_schedule =
@@ -289,6 +296,7 @@ impl Incident<'_> {
         self.notifications.push(Notification::Recovered {
             from,
             success: self.facts.success().filter(|run| run.at >= sent_at),
+            is_service_up: self.facts.is_service_up(),
             resolution: self.resolution_since(),
         });
     }

@@ -45,7 +45,9 @@ pub(super) fn would_contradict_change(sent: Sent, facts: Facts<'_>) -> bool {
 /// Before 0.2.3, a lease loss that is recorded late counts as the latest run. Such a host would answer
 /// a recovery with FAILING again.
 pub(super) fn would_contradict_recovery(sent: Sent, facts: Facts<'_>) -> bool {
-    sent.kind() == Some(DiagnosisKind::Failing) && facts.past.earlier_view.has_failed
+    sent.kind() == Some(DiagnosisKind::Failing)
+        && facts.past.earlier_view.has_failed
+        && facts.service.is_none()
 }
 
 /// Version 0.2.2 takes a resolution for a success at that moment. So it overlooks a due time that
@@ -79,7 +81,12 @@ pub(super) fn may_have_sent_restore(entry: &LedgerEntry, alert: &Alert) -> bool 
 
 /// The `block` and `unblock` of earlier versions leave no trace in the job's records.
 pub(super) fn has_unnoted_block(facts: Facts<'_>) -> bool {
-    facts
-        .schedule
-        .is_some_and(|it| it.has_unnoted_block(facts.rows))
+    let Facts {
+        schedule,
+        service,
+        rows,
+        ..
+    } = facts;
+    schedule.is_some_and(|it| it.has_unnoted_block(rows))
+        || service.is_some_and(|it| it.has_unnoted_block(rows))
 }

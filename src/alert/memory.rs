@@ -1,6 +1,6 @@
 //! What an alert line remembers on its host, because the store cannot: when the store was unavailable, which
 //! maintenance was announced, and what a restore would remove: the last success of each scheduled job,
-//! and the open incidents.
+//! when each service was last up, and the open incidents.
 //!
 //! The JSON is a stored format. Without this memory, `dblock alert` knows no causes, and takes each
 //! diagnosis at face value.
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::forgotten::OpenIncidents;
 use super::inhibit::outage::Outage;
 use super::inhibit::restore::{Restore, SeenSuccess};
+use super::inhibit::service::SeenService;
 use super::lineage::Lineage;
 use crate::health::{Facts, Overview};
 use crate::lock::Key;
@@ -41,6 +42,8 @@ pub(crate) struct HostMemory {
     /// A copy of each key's [`LedgerEntry::last_unserved`], which earlier versions drop from the ledger.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unserved: BTreeMap<String, StoreTime>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    services: BTreeMap<String, SeenService>,
 }
 
 /// What may inhibit the alarm about one key.
@@ -48,6 +51,14 @@ pub(crate) struct HostMemory {
 pub(super) struct Causes<'a> {
     pub outage: Option<&'a Outage>,
     pub restore: Option<Restore<'a>>,
+}
+
+impl Causes<'_> {
+    /// Returns when this host last found the store back after an outage, or restored.
+    pub(super) fn last_disruption(&self) -> Option<StoreTime> {
+        let outage = self.outage.map(|outage| outage.ended);
+        outage.max(self.restore.map(|restore| restore.noticed))
+    }
 }
 
 impl HostMemory {
@@ -96,7 +107,8 @@ impl HostMemory {
 
         let known_restore = self.last_restore();
         self.follow_successes(overview, known);
-        let is_restore_new = self.last_restore() > known_restore;
+        let has_service_gone_back = self.follow_services(overview);
+        let is_restore_new = self.last_restore() > known_restore || has_service_gone_back;
         self.incidents.follow(overview, known, is_restore_new);
     }
 
@@ -110,6 +122,19 @@ impl HostMemory {
                 self.successes.insert(key.to_string(), seen);
             }
         }
+    }
+
+    /// Returns whether the record of any service has just been found to have gone back in time.
+    fn follow_services(&mut self, overview: &Overview) -> bool {
+        let before = std::mem::take(&mut self.services);
+        let mut has_gone_back = false;
+        for (key, service) in &overview.services {
+            let seen_before = before.get(key.as_str()).copied().unwrap_or_default();
+            let seen = SeenService::after(seen_before, service);
+            has_gone_back |= seen.restore_noticed != seen_before.restore_noticed;
+            self.services.insert(key.to_string(), seen);
+        }
+        has_gone_back
     }
 
     pub(super) fn note_unserved(&mut self, key: &Key, entry: &LedgerEntry) {
@@ -148,6 +173,12 @@ impl HostMemory {
     }
 
     fn restore_of(&self, facts: Facts<'_>, entry: &LedgerEntry) -> Option<Restore<'_>> {
+        if facts.is_only_a_service() {
+            let by_services = self.services.values().filter_map(|it| it.restore_noticed);
+            let noticed = by_services.chain(self.last_restore()).max();
+            return noticed.map(Restore::seen_elsewhere);
+        }
+
         if let Some(seen) = self.successes.get(facts.key.as_str())
             && let Some(restore) = seen.restore()
         {

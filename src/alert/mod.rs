@@ -12,6 +12,7 @@
 //! | anything happens to a key | `update.rs`, which runs the stages below in order |
 //! | a job fails, hangs, is overdue, is blocked or recovers | `condition.rs` says what is true now, `sent.rs` what was last sent, and `incident.rs` what follows |
 //! | a block, an outage or a restore is the cause | `inhibit/`, which `condition.rs` asks |
+//! | a service is down, or up again | the top of `condition.rs`, and `inhibit/service.rs` |
 //! | the trouble comes and goes | `flapping.rs` |
 //! | a job succeeds again after due times without a success | `missed.rs` |
 //! | a long run or another command covers a due time | `unserved.rs` |
@@ -48,6 +49,8 @@ mod notification;
 mod restarts;
 mod round;
 mod sent;
+#[cfg(test)]
+mod service_tests;
 #[cfg(test)]
 mod tests;
 mod unserved;

@@ -59,6 +59,7 @@ pub(crate) enum Notification {
         success: Option<Success>,
         /// Who has resolved the trouble and why, if that has ended it.
         resolution: Option<String>,
+        is_service_up: bool,
     },
     /// The job has had new gaps of due times without a success.
     Missed(Alert),

@@ -37,6 +37,7 @@ pub(super) fn add_to(update: &mut KeyUpdate, facts: Facts<'_>, recipient: &Key) 
         let due_at = last.due.taken_as_store_time();
         update.notifications.push(Notification::Recovered {
             resolution: None,
+            is_service_up: false,
             from: Notification::RESTARTED.to_owned(),
             success: facts.success().filter(|run| run.at >= due_at),
         });

@@ -14,7 +14,7 @@ use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
 use crate::system::moment::StoreTime;
 
-/// Compares the keys that have a schedule or trouble, and those that the recipient knows of. Returns
+/// Compares the keys that have a schedule, a service or trouble, and those that the recipient knows of. Returns
 /// the updates without a notification, and then the others with the most severe first.
 pub(super) fn updates_for(
     recipient: &Key,
@@ -25,6 +25,7 @@ pub(super) fn updates_for(
 ) -> Vec<KeyUpdate> {
     let forgotten = Vec::from_iter(memory.incidents.forgotten_keys());
     let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
+    keys.extend(overview.services.keys());
     keys.extend(overview.diagnoses.keys());
     keys.extend(known.keys());
     keys.extend(&forgotten);

@@ -87,8 +87,8 @@ pub(crate) enum Invocation {
     ///
     /// After a run with --every, 'dblock status' and 'dblock metrics' report the key as overdue
     /// whenever its job misses a due time. Retire the key when you remove the job. The next run with
-    /// --every starts over. It also clears the alarm of a job that has failed, and forgets the
-    /// success of --once and the number of --order.
+    /// --every starts over. It also clears the alarm of a job that has failed or of a service that is
+    /// down, and forgets the success of --once and the number of --order.
     Retire(RetireArgs),
     /// Delete expired leases and old history
     ///

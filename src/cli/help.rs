@@ -73,6 +73,7 @@ const RUN_OPTION_GROUPS: &[(&str, &str)] = &[
         "Run on a schedule",
         "every tries at-most-once grace prefer trigger",
     ),
+    ("Run all the time", "service"),
     ("Run once, or in order", "once once-per at-least order"),
     ("Several holders", "slots slot-by shared reentrant"),
     (

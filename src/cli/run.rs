@@ -55,7 +55,8 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "D", value_parser = positive_duration, help_heading = "Job")]
     pub timeout: Option<Duration>,
     /// What to do with processes left in the job's process group when its first process ends
-    #[arg(long, value_name = "HOW", value_enum, default_value_t = LeftoversArg::Wait, help_heading = "Job")]
+    #[arg(long, value_name = "HOW", value_enum, default_value_t = LeftoversArg::Wait,
+        default_value_if("service", "true", "kill"), help_heading = "Job")]
     pub leftovers: LeftoversArg,
     /// If the enclosing job holds the key, run the command under that lease
     #[arg(long, help_heading = "Job")]
@@ -120,6 +121,10 @@ pub(crate) struct RunOptions {
     /// With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER
     #[arg(long, value_name = "HOST,...", help_heading = "Lock")]
     pub prefer: Option<String>,
+    /// The job should always be running, and is reported if it is down; implies --wait and --leftovers kill
+    #[arg(long, help_heading = "Lock", conflicts_with_all = [
+        "every", "once", "once_per", "at_least", "shared", "reentrant", "timeout"])]
+    pub service: bool,
     /// Whether `timeout` is only a default from the settings.
     #[arg(skip)]
     pub has_default_timeout: bool,

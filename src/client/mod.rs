@@ -315,7 +315,7 @@ impl From<Box<dyn Endpoint>> for Client {
 impl From<Settings> for Client {
     fn from(settings: Settings) -> Self {
         Self {
-            endpoint: settings.endpoint.into(),
+            endpoint: settings.endpoint,
             connect_timeout: settings.connect_timeout,
             history: settings.history,
         }
@@ -511,6 +511,7 @@ impl Lock {
             wait_limit: self.wait_limit,
             time_limit: None,
             outwaits_settling: self.wait_limit == WaitLimit::None,
+            outwaits_outage: false,
             connect_timeout: self.client.connect_timeout,
         })
     }

@@ -43,6 +43,7 @@ pub(super) struct Claim {
     pub wait_limit: WaitLimit,
     pub note: Option<String>,
     pub busy_exit: u8,
+    pub is_service: bool,
     queues: bool,
     has_wait_option: bool,
 }
@@ -79,6 +80,7 @@ impl Claim {
             },
             note: args.note.clone(),
             busy_exit: args.busy_exit,
+            is_service: false,
             queues: args.wake == WakeArg::Auto,
             has_wait_option: args.no_wait || args.wait.is_some(),
         }
@@ -89,6 +91,16 @@ impl Claim {
         self.condition = condition;
         if condition == Some(Condition::Once) && !self.has_wait_option {
             self.wait_limit = WaitLimit::Forever;
+        }
+        self
+    }
+
+    /// A service waits for the lock by default.
+    pub(super) fn service_if(mut self, is_service: bool) -> Self {
+        self.is_service = is_service;
+        if is_service && !self.has_wait_option {
+            self.wait_limit = WaitLimit::Forever;
+            self.has_wait_option = true;
         }
         self
     }
@@ -154,6 +166,8 @@ impl Claim {
             was_failing: false,
             has_wait_option: self.has_wait_option,
             is_scheduled: start.is_some(),
+            outwaits_outage: wanted.outwaits_outage,
+            has_announced_wait: false,
             is_manual: start.is_some_and(|start| start.trigger.is_manual()),
             is_watched: console.is_watched(),
             probe: BlockerProbe::new(settings),
@@ -161,6 +175,13 @@ impl Claim {
         };
         let obtained = obtain_in_turns(wanted, turns.as_mut(), events, &mut command)?;
 
+        // Otherwise the last line of the service's log would say that it is still waiting.
+        if self.is_service && command.has_announced_wait && obtained.answer.is_ok() {
+            console.waiting(&format_args!(
+                "took over \"{}\"; starting the service",
+                self.key
+            ));
+        }
         if let Err(refusal) = &obtained.answer {
             if let Some(skip) = self.skip_for(refusal) {
                 events.ask(Call::Skip(skip));
@@ -191,6 +212,7 @@ impl Claim {
             wait_limit: self.wait_limit,
             time_limit: self.time_limit,
             outwaits_settling: !self.has_wait_option,
+            outwaits_outage: self.is_service && self.wait_limit != WaitLimit::None,
             connect_timeout: settings.connect_timeout,
         };
         match start {
@@ -225,8 +247,11 @@ struct WaitingCommand<'a, 'start> {
     remind_at: Option<Tick>,
     was_failing: bool,
     has_wait_option: bool,
-    /// Whether this is a scheduled start, which waits for an unreachable store by default.
     is_scheduled: bool,
+    /// See [`Wanted::outwaits_outage`].
+    outwaits_outage: bool,
+    /// Whether a line about the wait was printed without `--verbose`.
+    has_announced_wait: bool,
     /// Whether a person started this scheduled job by hand, and must be told at once why it waits.
     is_manual: bool,
     is_watched: bool,
@@ -255,6 +280,7 @@ impl WaitingCommand<'_, '_> {
         let waits_unasked = machine.settling().is_some() && !self.has_wait_option;
         if has_reader || is_reminder || waits_unasked {
             self.console.waiting(&line);
+            self.has_announced_wait = true;
         } else {
             self.console.info(&line);
         }
@@ -306,12 +332,12 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
         }
 
         // Other waiters name an outage only in place of a reminder, so that a short one stays silent.
-        let error = if self.is_scheduled || self.remind_at.is_some() {
+        let error = if self.outwaits_outage || self.remind_at.is_some() {
             machine.last_error()
         } else {
             None
         };
-        let has_begun_to_fail = self.is_scheduled && error.is_some() && !self.was_failing;
+        let has_begun_to_fail = self.outwaits_outage && error.is_some() && !self.was_failing;
         self.was_failing = error.is_some();
         let is_reminder_due = self.remind_at.is_none_or(|moment| now >= moment);
         if has_begun_to_fail || is_reminder_due {

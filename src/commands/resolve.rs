@@ -43,7 +43,9 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     let filter = RowFilter::matching(Some(pattern));
     let overview = read(&mut session, &filter)?;
     let mut resolvable = overview.keys();
-    resolvable.retain(|key| !Ledger::is_key(key) && can_be_resolved(&overview, key));
+    resolvable.retain(|key| {
+        !Ledger::is_key(key) && !is_about_service(&overview, key) && can_be_resolved(&overview, key)
+    });
     let (running, keys): (Vec<&Key>, Vec<&Key>) = resolvable
         .iter()
         .partition(|key| running_job(&overview, key).is_some());
@@ -52,6 +54,13 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
         console.warn(&format_args!(
             "\"{key}\" is left alone, because its job is running"
         ));
+    }
+    for key in overview
+        .diagnoses
+        .keys()
+        .filter(|key| is_about_service(&overview, key))
+    {
+        refuse_service(&session, key);
     }
     if keys.is_empty() && running.is_empty() {
         console.warn(&format_args!(
@@ -111,6 +120,9 @@ fn resolve_one(
     reason: &str,
 ) -> Result<Exit, Error> {
     let console = session.console;
+    if is_about_service(before, key) {
+        return Ok(refuse_service(session, key));
+    }
     if let Some(run) = running_job(before, key) {
         return Ok(refuse_running(session, run));
     }
@@ -182,6 +194,13 @@ fn read(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     }
 }
 
+/// Only the service itself can end its trouble, by being up again.
+fn is_about_service(overview: &Overview, key: &Key) -> bool {
+    let diagnosis = overview.diagnoses.get(key);
+    overview.facts(key).is_only_a_service()
+        || diagnosis.is_some_and(|it| it.kind == DiagnosisKind::Down)
+}
+
 fn can_be_resolved(overview: &Overview, key: &Key) -> bool {
     if let Some(diagnosis) = overview.diagnoses.get(key)
         && diagnosis.kind != DiagnosisKind::Mismatch
@@ -211,4 +230,12 @@ fn refuse_running(session: &Session, run: &Holder) -> Exit {
         on_key("status", key)
     ));
     Status::Busy.into()
+}
+
+fn refuse_service(session: &Session, key: &Key) -> Exit {
+    session.console.warn(&format_args!(
+        "\"{key}\" is a service, and cannot be resolved; start it again or, if it was removed, run '{}'",
+        on_key("retire", key)
+    ));
+    Status::NotHeld.into()
 }

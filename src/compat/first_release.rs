@@ -136,6 +136,7 @@ pub fn obtain(
         wait_limit: wanted.patience,
         time_limit: None,
         outwaits_settling: wanted.patience == acquire::WaitLimit::None,
+        outwaits_outage: false,
         connect_timeout: wanted.contact,
     };
     let answer = obtain_from_store(wanted, &mut keeper.0, &mut AsObserver(around))?;

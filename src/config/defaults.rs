@@ -21,6 +21,10 @@ use crate::lock::{Key, Ttl};
 pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| definition("run"));
 static ACQUIRE: LazyLock<Command> = LazyLock::new(|| definition("acquire"));
 
+/// Settings that are meant for jobs which end. Those that conflict with `--service`, such as
+/// `timeout`, are left out like any other conflicting default.
+const NOT_FOR_SERVICES: [&str; 4] = ["wait", "no-wait", "leftovers", "at-most-once"];
+
 fn definition(name: &str) -> Command {
     let mut command = cli::command_for(name)
         .find_subcommand(name)
@@ -59,6 +63,10 @@ pub(crate) fn with_defaults(
     if command.get_name() == "acquire" {
         // In `acquire`, `--on-lost` replaces a signal, which a hook written for `run` must not do.
         defaults.retain(|default| default.entry.name != "on-lost");
+    }
+
+    if command.get_name() == "run" && given.get_flag("service") {
+        defaults.retain(|default| !NOT_FOR_SERVICES.contains(&default.entry.name.as_str()));
     }
 
     // A default `at-most-once` for all keys must not cause an error for jobs without `--every`.
@@ -124,12 +132,14 @@ fn sets(defaults: &[OptionDefault<'_>], name: &str) -> bool {
 }
 
 /// Returns the options that can have a default, by name. The others name the lock, the store
-/// or the file, or belong before the sections.
+/// or the file, or belong before the sections. `service` would turn a one-off command into a service.
 pub(super) fn options(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {
     command
         .get_arguments()
         .filter_map(|option| Some((option.get_long()?, option)))
-        .filter(|(name, option)| !["help", "key"].contains(name) && !cli::is_connection(option))
+        .filter(|(name, option)| {
+            !["help", "key", "service"].contains(name) && !cli::is_connection(option)
+        })
 }
 
 /// Returns the defaults for a command and a key. Of two values for one option, and of two
@@ -335,6 +345,19 @@ mod tests {
     }
 
     #[test]
+    fn a_service_ignores_the_defaults_for_jobs_that_end() {
+        let args = ["dblock", "run", "-k", "k", "--service", "true"];
+        for settings in [
+            "wait = '1m'\nleftovers = 'leave'\ntimeout = '1h'\nat-least = '1m'",
+            "no-wait = true\nreentrant = true",
+            "every = '0 2 * * *'\nat-most-once = true",
+        ] {
+            let line = line(&format!("[run]\nttl = 5\n{settings}\n"), &args, "k");
+            assert_eq!(line.expect("a line"), "--ttl=5 -k k --service true");
+        }
+    }
+
+    #[test]
     fn acquire_takes_no_hook_from_the_file() {
         let args = ["dblock", "acquire", "-k", "k"];
         let line = line("[run]\nttl = 5\non-lost = 'x'\n", &args, "k");
@@ -367,7 +390,7 @@ mod tests {
             without.join(" "),
             "key url local config defaults-file defaults-extra-file defaults-group-suffix \
              no-defaults ssl-mode ssl-ca ssl-cert ssl-key server-public-key-path connect-timeout \
-             help"
+             service help"
         );
     }
 }

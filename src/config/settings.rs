@@ -1,5 +1,6 @@
 //! The effective settings.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::file::ConfigFile;
@@ -11,7 +12,7 @@ use crate::store::{Address, Endpoint, Field, Limits, PasswordCommand, ReplicaRea
 /// The result of merging all sources.
 #[derive(Debug)]
 pub(crate) struct Settings {
-    pub endpoint: Box<dyn Endpoint>,
+    pub endpoint: Arc<dyn Endpoint>,
     /// Time limit to connect and log in while no lease is held.
     pub connect_timeout: Duration,
     /// Whether leases are recorded in the history.

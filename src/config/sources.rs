@@ -217,7 +217,7 @@ impl Sources {
             history_keep: HistoryKeep::of(file)?,
             schema: merged.schema.clone(),
             password_command,
-            endpoint: address.endpoint().map_err(|why| {
+            endpoint: address.endpoint().map(Into::into).map_err(|why| {
                 if why.is_located() {
                     ConfigError::Config(why.to_string())
                 } else {

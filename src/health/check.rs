@@ -6,6 +6,7 @@ use super::diagnosis::Diagnosis;
 use super::facts::Facts;
 use super::kind::Gravity;
 use super::overview::Overview;
+use super::service;
 use crate::lock::{Key, State, Who};
 use crate::output::sentences::frequency;
 use crate::output::text::{local, rough};
@@ -78,6 +79,10 @@ impl CheckResult {
 
             if row.state == State::Expired {
                 self.expired += 1;
+                // A standby may be about to take over.
+                if overview.facts(key).is_only_a_service() {
+                    continue;
+                }
                 let text = format!("\"{key}\" of {who} expired and was never released");
                 self.add(Level::Warning, text, overview.diagnoses.get(key));
             } else if row.state.is_live() && is_held_too_long {
@@ -93,7 +98,7 @@ impl CheckResult {
         }
     }
 
-    /// Raises the alarm for overdue jobs, and mentions other trouble.
+    /// Raises the alarm for overdue jobs and for services that are down, and mentions other trouble.
     pub(crate) fn add_troubles(&mut self, overview: &Overview, except: Option<&Key>) {
         for (key, diagnosis) in overview.troubles() {
             if Some(key) != except {
@@ -118,6 +123,8 @@ impl CheckResult {
             let every = frequency(schedule);
             let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
             self.add(Level::Critical, text, Some(diagnosis));
+        } else if service::diagnose(facts).is_some() {
+            self.add(Level::Critical, format!("\"{key}\""), Some(diagnosis));
         } else if facts.has_confirmed_mismatch() {
             self.add(Level::Warning, format!("\"{key}\""), Some(diagnosis));
         } else {

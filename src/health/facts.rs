@@ -10,7 +10,7 @@ use crate::masking::shown_command;
 use crate::output::Suggester;
 use crate::output::sentences::at_host;
 use crate::output::text::moment_in_zone;
-use crate::records::Resolution;
+use crate::records::{Resolution, Service};
 use crate::schedule::{ScheduleState, is_too_long, is_usual};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -20,6 +20,7 @@ pub(crate) struct Facts<'a> {
     pub key: &'a Key,
     pub rows: &'a [Holder],
     pub schedule: Option<&'a ScheduleState>,
+    pub service: Option<&'a Service>,
     /// Empty without a history.
     pub past: &'a Past,
     pub waiters: &'a [Waiter],
@@ -52,6 +53,10 @@ impl<'a> Facts<'a> {
     }
 
     fn run_beyond(&self, usual: Option<Duration>) -> Option<&Holder> {
+        if self.service.is_some() {
+            return None;
+        }
+
         let run = self.oldest_row(Holder::is_running)?;
         // Without a schedule or earlier runs, it may be a service that never ends.
         let has_to_end = usual.is_some() || self.is_overdue();
@@ -106,6 +111,16 @@ impl<'a> Facts<'a> {
         })
     }
 
+    pub(crate) fn is_service_up(&self) -> bool {
+        self.service.is_some_and(|service| service.is_up(self.rows))
+    }
+
+    /// Returns whether the rule for services is the only one that applies. A key that also has a
+    /// schedule still has to keep that.
+    pub(crate) fn is_only_a_service(&self) -> bool {
+        self.service.is_some() && self.schedule.is_none()
+    }
+
     pub(crate) fn is_overdue(&self) -> bool {
         self.schedule.is_some_and(|state| state.job.is_overdue())
     }
@@ -143,6 +158,8 @@ impl<'a> Facts<'a> {
         let lease = self.oldest_row(|row| row.kind == Kind::Run && row.state != State::Done);
         let holder = lease.map(|row| &row.claimant);
         let who = match kind {
+            // The last run in the history may have been a one-off command.
+            _ if self.is_only_a_service() => return None,
             DiagnosisKind::Stuck | DiagnosisKind::HostDied => holder.or(self.last_runner()),
             DiagnosisKind::Failing if self.recorded_failure().is_some() => self.last_runner(),
             _ => self

@@ -10,6 +10,8 @@ use serde::Serialize;
 /// The kinds of trouble, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DiagnosisKind {
+    /// A service has not been up for some minutes.
+    Down,
     /// A job runs for much longer than usual, or is in a deadlock.
     Stuck,
     /// A lease has ended without a release.
@@ -20,7 +22,7 @@ pub(crate) enum DiagnosisKind {
     NotTried,
     /// The last runs have failed.
     Failing,
-    /// A job is overdue because a person holds or blocks its key.
+    /// A job is overdue, or a service is down, because a person holds or blocks its key.
     Blocked,
     /// A run or a renewal is late, which may resolve itself.
     Late,
@@ -94,6 +96,7 @@ impl DiagnosisKind {
     /// Every kind. The array's length comes from `Missed`, the last variant, so a new kind that is
     /// not listed here fails to compile.
     pub(crate) const ALL: [Self; Self::Missed as usize + 1] = [
+        Self::Down,
         Self::Stuck,
         Self::HostDied,
         Self::Mismatch,
@@ -121,6 +124,7 @@ impl DiagnosisKind {
         use Symptom::{FailedRun, NoRun, Other};
         #[rustfmt::skip]
         let (name, gravity, symptom, alerting, severity, may_be_warning, quotes_output) = match self {
+            Self::Down     => ("DOWN",      Fault,      Other,     Always,      Critical, false, true),
             Self::Stuck    => ("STUCK",     Fault,      Other,     Always,      Critical, true,  false),
             Self::HostDied => ("HOST DIED", Fault,      FailedRun, Always,      Critical, false, false),
             Self::Mismatch => ("MISMATCH",  Fault,      Other,     IfConfirmed, Warning,  false, false),

@@ -13,6 +13,7 @@ mod overview;
 mod past;
 mod recorded_command;
 mod rules;
+mod service;
 pub(crate) mod suggestions;
 
 pub(crate) use check::{CheckResult, Level, SuccessAge};
@@ -25,3 +26,4 @@ pub(crate) use past::{Past, RUNS, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
 pub(crate) use rules::{REMEMBERED, describe_misses, is_recent};
+pub(crate) use service::TOLERATED_DOWNTIME;

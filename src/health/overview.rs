@@ -10,7 +10,7 @@ use super::past::Past;
 use super::rules::diagnose;
 use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
-use crate::records::{Ledger, Mark};
+use crate::records::{Ledger, Mark, Service};
 use crate::schedule::ScheduleState;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -21,7 +21,8 @@ pub(crate) struct Overview {
     pub rows: Vec<Holder>,
     /// The schedules, sorted by key.
     pub schedules: Vec<ScheduleState>,
-    /// Keys that the user named, but that have neither a row nor a schedule.
+    pub services: BTreeMap<Key, Service>,
+    /// Keys that the user named, but that have no row, no schedule and no service.
     pub free: Vec<Key>,
     /// Whether the user has asked for some of the locks only.
     pub is_filtered: bool,
@@ -70,11 +71,14 @@ impl Overview {
         overview
     }
 
-    /// Returns every key that has a row, a schedule or a history.
+    /// Returns every key that has a row, a schedule, a service or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
         let scheduled = self.schedules.iter().map(|state| state.job.key());
-        held.chain(scheduled).chain(self.pasts.keys()).collect()
+        held.chain(scheduled)
+            .chain(self.services.keys())
+            .chain(self.pasts.keys())
+            .collect()
     }
 
     pub(crate) fn rows_of(&self, key: &Key) -> &[Holder] {
@@ -92,9 +96,11 @@ impl Overview {
         self.schedules.get(index)
     }
 
-    /// Returns whether the lock table has a row or a schedule of a key.
+    /// Returns whether the lock table has a row, a schedule or a service of a key.
     pub(crate) fn has(&self, key: &Key) -> bool {
-        !self.rows_of(key).is_empty() || self.schedule_of(key).is_some()
+        !self.rows_of(key).is_empty()
+            || self.schedule_of(key).is_some()
+            || self.services.contains_key(key)
     }
 
     pub(crate) fn facts<'a>(&'a self, key: &'a Key) -> Facts<'a> {
@@ -102,6 +108,7 @@ impl Overview {
             key,
             rows: self.rows_of(key),
             schedule: self.schedule_of(key),
+            service: self.services.get(key),
             past: self.pasts.get(key).unwrap_or(Past::NONE),
             waiters: self.waiters.get(key).map_or(&[], Vec::as_slice),
             deadlock: self.deadlocks.get(key),
@@ -150,6 +157,7 @@ impl Overview {
         self.schedules.sort_by(|a, b| a.job.key().cmp(b.job.key()));
 
         for key in keys {
+            self.services.remove(key);
             self.waiters.remove(key);
             self.deadlocks.remove(key);
             self.skips.remove(key);
@@ -157,6 +165,7 @@ impl Overview {
             self.outputs.remove(key);
             self.diagnoses.remove(key);
         }
+        self.services.extend(newer.services);
         self.waiters.extend(newer.waiters);
         self.deadlocks.extend(newer.deadlocks);
         self.skips.extend(newer.skips);
@@ -196,7 +205,7 @@ impl Overview {
             .any(|row| row.state == State::Blocked)
     }
 
-    /// Returns when the first block expires, if every scheduled or running job is blocked.
+    /// Returns when the first block expires, if every service and every scheduled or running job is blocked.
     pub(crate) fn end_of_general_block(&self) -> Option<HostTime> {
         let held = self
             .rows
@@ -206,6 +215,7 @@ impl Overview {
         let scheduled = self.schedules.iter().map(|state| state.job.key());
         let are_all_blocked = held
             .chain(scheduled)
+            .chain(self.services.keys())
             .all(|key| self.is_blocked(key) || Ledger::is_key(key));
         if !are_all_blocked {
             return None;

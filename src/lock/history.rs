@@ -273,6 +273,16 @@ impl Entry {
         self.reason.as_deref()?.strip_prefix(Self::RESOLVED)
     }
 
+    /// Returns who has ended the lease with `dblock force-release`, as `user@host`. Only the reason
+    /// has that, in the words of a [`Revocation`](crate::lock::Revocation).
+    pub(crate) fn revoker(&self) -> Option<&str> {
+        if self.ending != Ending::Revoked {
+            return None;
+        }
+        let (_, rest) = self.reason.as_deref()?.split_once("revoked by ")?;
+        rest.split([':', ';']).next()
+    }
+
     /// Returns whether the job exited with 0, or with another status that counts as a success.
     #[must_use]
     pub fn succeeded(&self) -> bool {

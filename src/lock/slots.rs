@@ -28,8 +28,11 @@ pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
 pub(crate) const REPEATS_SLOT: u16 = SHARED_SLOTS.start - 4;
 pub(crate) const RESOLUTION_SLOT: u16 = SHARED_SLOTS.start - 5;
 
+/// The slot of the record of a service.
+pub(crate) const SERVICE_SLOT: u16 = SHARED_SLOTS.start - 6;
+
 /// The slots of the pages of a ledger, under the key of a recipient of alerts.
-pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..RESOLUTION_SLOT;
+pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..SERVICE_SLOT;
 
 /// A record that has a slot of its own.
 #[cfg_attr(
@@ -51,7 +54,7 @@ struct Record {
 /// run that the schedule already has is not recorded again. The coverage is written last, because it
 /// hands its gaps over to the journal.
 #[rustfmt::skip]
-const RECORDS: [Record; 9] = [
+const RECORDS: [Record; 10] = [
     Record { slot: SCHEDULE_SLOT,   of_schedule: true,  retired: true,  write: 8 },
     Record { slot: JOURNAL_SLOT,    of_schedule: true,  retired: true,  write: 7 },
     Record { slot: ORIGINS_SLOT,    of_schedule: true,  retired: true,  write: 4 },
@@ -61,6 +64,7 @@ const RECORDS: [Record; 9] = [
     Record { slot: RESOLUTION_SLOT, of_schedule: true,  retired: true,  write: 1 },
     Record { slot: ONCE_SLOT,       of_schedule: false, retired: true,  write: 6 },
     Record { slot: ORDER_SLOT,      of_schedule: false, retired: true,  write: 5 },
+    Record { slot: SERVICE_SLOT,    of_schedule: false, retired: true,  write: 10 },
 ];
 
 #[cfg(any(feature = "net", feature = "sqlite"))]

@@ -8,7 +8,8 @@
 //! | 65532, 65531 | the [`Mark`] of `--once`, and that of `--order` | the run that set it |
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
 //! | 59996, 59995 | [`Repeats`] and [`Resolution`] | JSON across the four text columns |
-//! | 1000 to 59994 of a recipient's key | the pages of a [`Ledger`] | JSON across the four text columns |
+//! | 59994 | the [`Service`] | JSON across the four text columns |
+//! | 1000 to 59993 of a recipient's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //! | 1000 to 1999 of a crontab's key | the answers of a [`Conversion`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
@@ -33,6 +34,7 @@ mod retire;
 mod run_details;
 mod runs;
 mod schedule_row;
+mod service;
 mod settle;
 mod stamp;
 pub(crate) mod variants;
@@ -50,6 +52,7 @@ pub use retire::retire;
 pub(crate) use run_details::RunDetails;
 pub(crate) use runs::{JobEndCause, RecordedRunState, Run, TriedDue, mark_restarts_notified};
 pub(crate) use schedule_row::ScheduleRow;
+pub(crate) use service::{PROVEN, Service, ServiceReport, ServiceRun};
 pub(crate) use settle::Resolved;
 pub use settle::note_end;
 pub(crate) use stamp::Stamp;

@@ -9,11 +9,13 @@ use super::decision::due::{MINUTE, ScheduledStart, distance};
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now, State};
+use crate::records::Service;
 use crate::records::coverage::Maintenance;
 use crate::system::moment::StoreTime;
 
-/// Brings the records of a scheduled job up to date with its block.
+/// Brings the records of a scheduled job or a service up to date with its block.
 pub(crate) fn note_block(rows: &mut Rows, now: Now) {
+    Service::note_block(rows, now);
     if let Some(mut state) = ScheduleState::of(rows, now) {
         state.follow_block(&rules::holders(rows, now));
         state.coverage.write(rows, now);

@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use super::answers::{Connected, Initialized, LockingSession, Page, Swept, Turn, Waited};
+use super::declarations::Declarations;
 use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, Recent, RunContext, Span};
@@ -127,6 +128,19 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
+    /// Like `logbooks`, together with the services.
+    #[doc(hidden)]
+    #[expect(
+        private_interfaces,
+        reason = "only dblock itself calls or overrides it"
+    )]
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
+        Ok(Declarations {
+            schedules: self.logbooks(key)?,
+            services: Vec::new(),
+        })
+    }
+
     /// Records the start of a scheduled job in its key's schedule state, and returns that state.
     #[doc(hidden)]
     fn check_in(&mut self, _start: &CheckIn) -> Result<ScheduleState> {
@@ -193,7 +207,7 @@ pub trait Store: Debug + Send {
         Ok(states.map(|state| state.job.schedule()).collect())
     }
 
-    /// Removes the schedule of a key, and what `--once` and `--order` remember. Returns whether
+    /// Removes the schedule or the service of a key, and what `--once` and `--order` remember. Returns whether
     /// there was any.
     fn retire(&mut self, _key: &Key) -> Result<bool> {
         Ok(false)

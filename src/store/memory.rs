@@ -19,7 +19,8 @@ use crate::lock::{
     millis, rules,
 };
 use crate::records::{self, Mark};
-use crate::schedule::{self, ScheduleState};
+use crate::schedule;
+use crate::store::Declarations;
 use crate::system::clock::Tick;
 
 /// The whole state of the store.
@@ -172,8 +173,8 @@ impl<A: Access> Waiters for MemoryStore<A> {
 }
 
 impl<A: Access> Records for MemoryStore<A> {
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        Ok(ScheduleState::all(
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
+        Ok(Declarations::among(
             self.0.lock().read(key, |row, now| Some((row, now))),
         ))
     }

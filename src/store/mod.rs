@@ -43,6 +43,7 @@ mod answers;
 mod backends;
 mod capabilities;
 mod contract;
+mod declarations;
 mod endpoint;
 mod error;
 #[cfg(feature = "etcd")]
@@ -112,9 +113,10 @@ pub use url_error::UrlError;
 
 pub(crate) use field::{AnyField, Extra};
 pub(crate) use {
-    amend::amend, answers::LockingSession, endpoint::ReplicaReads, fields::LoginSource,
-    finding::GROWTH, finding::JOBS, finding::ORIGIN, finding::REPLICA, finding::TRIMMING,
-    history::RunContext, password_command::PasswordCommand, passwords::Passwords,
+    amend::amend, answers::LockingSession, declarations::Declarations, endpoint::ReplicaReads,
+    fields::LoginSource, finding::GROWTH, finding::JOBS, finding::ORIGIN, finding::REPLICA,
+    finding::TRIMMING, history::RunContext, password_command::PasswordCommand,
+    passwords::Passwords,
 };
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 

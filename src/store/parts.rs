@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::answers::{Connected, Initialized, LockingSession, Page, Swept, Waited};
 use super::contract::{Canceller, Store};
+use super::declarations::Declarations;
 use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, HostMatch, Recent, Retention, RunContext, Span};
@@ -52,10 +53,9 @@ pub(super) trait Waiters {
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>>;
 }
 
-/// The records of each key: schedules, and what `--once`, `--order` and alerts remember.
+/// The records of each key: schedules, services, and what `--once`, `--order` and alerts remember.
 pub(super) trait Records {
-    /// See [`Store::logbooks`].
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>>;
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations>;
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>>;
     /// Applies a rule to the rows of a key, again if they have changed meanwhile. Returns the
     /// answer that took effect, one for each server.
@@ -213,7 +213,15 @@ impl<B: Backend> Store for B {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        self.schedule_states(key)
+        Ok(Records::declarations(self, key)?.schedules)
+    }
+
+    #[expect(
+        private_interfaces,
+        reason = "only dblock itself calls or overrides it"
+    )]
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
+        Records::declarations(self, key)
     }
 
     fn check_in(&mut self, call: &CheckIn) -> Result<ScheduleState> {

@@ -136,6 +136,7 @@ mod commands {
     mod retire;
     mod run;
     mod schedules;
+    mod services;
     mod sick_host;
     mod silences;
     mod suggestions;

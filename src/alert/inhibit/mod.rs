@@ -4,3 +4,4 @@
 pub(super) mod maintenance;
 pub(super) mod outage;
 pub(super) mod restore;
+pub(super) mod service;

@@ -37,7 +37,7 @@ pub(in crate::alert) struct Outage {
     last_seen: StoreTime,
     noticed: HostTime,
     /// When `dblock alert` could use the store again.
-    ended: StoreTime,
+    pub ended: StoreTime,
     /// The keys whose jobs the outage has kept from running, or has stopped.
     jobs: BTreeSet<String>,
     /// The keys without a schedule whose runs the outage has stopped. Keys from an earlier outage
@@ -67,11 +67,12 @@ impl Outage {
         };
 
         for key in overview.keys() {
-            if Ledger::is_key(key) {
+            let facts = overview.facts(key);
+            // A service starts again by itself.
+            if Ledger::is_key(key) || facts.is_only_a_service() {
                 continue;
             }
 
-            let facts = overview.facts(key);
             let was_well = known
                 .get(key)
                 .is_none_or(|entry| entry.open_incident().is_none());

@@ -7,6 +7,7 @@ use crate::cli::StatusArgs;
 use crate::commands::destination::screen;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State, Waiter};
+use crate::records::Service;
 use crate::schedule::{ScheduleState, is_name_of};
 
 /// The selection of rows to show.
@@ -95,9 +96,15 @@ impl RowFilter {
             && (!self.expired || row.state == State::Expired)
     }
 
-    pub(super) fn shows_schedule(&self, schedule: &ScheduleState) -> bool {
+    pub(in crate::commands) fn shows_schedule(&self, schedule: &ScheduleState) -> bool {
         self.shows_key(schedule.job.key())
             && self.shows_host(schedule.job.last_host())
+            && !self.expired
+    }
+
+    pub(in crate::commands) fn shows_service(&self, service: &Service) -> bool {
+        self.shows_key(&service.key)
+            && self.shows_host(Some(&service.last_run().host))
             && !self.expired
     }
 
@@ -119,6 +126,9 @@ impl RowFilter {
         overview
             .schedules
             .retain(|schedule| self.shows_schedule(schedule));
+        overview
+            .services
+            .retain(|_, service| self.shows_service(service));
 
         overview.waiters_of_host = overview
             .waiters
@@ -152,7 +162,7 @@ impl RowFilter {
         self.pattern.is_some()
     }
 
-    pub(super) fn only_key(&self) -> Option<&Key> {
+    pub(in crate::commands) fn only_key(&self) -> Option<&Key> {
         match &self.keys[..] {
             [key] => Some(key),
             _ => None,

@@ -11,6 +11,7 @@ use crate::commands::session::Session;
 use crate::health::{Deadlock, Overview};
 use crate::lock::Key;
 use crate::output::Suggester;
+use crate::store::Declarations;
 use crate::system::clock;
 
 /// Number of failed jobs whose output is read.
@@ -73,14 +74,25 @@ pub(in crate::commands) fn read_overview_with_output(
     Ok(overview)
 }
 
-/// Reads the rows and the schedules. A key is judged by all of its rows, even those that are not shown.
+/// Reads the rows, the schedules and the services. A key is judged by all of its rows, even those that are not shown.
 fn read_lock_table(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let mut rows = Vec::new();
     each_row(session, &filter.with_all_rows(), |row| rows.push(row))?;
 
-    let mut schedules = session.ask(|store| store.logbooks(filter.only_key()))?;
+    let Declarations {
+        mut schedules,
+        mut services,
+    } = session.ask(|store| store.declarations(filter.only_key()))?;
     schedules.retain(|schedule| filter.shows_key(schedule.job.key()));
-    Ok(Overview::of_lock_table(rows, schedules))
+    services.retain(|service| filter.shows_key(&service.key));
+
+    Ok(Overview {
+        services: services
+            .into_iter()
+            .map(|it| (it.key.clone(), it))
+            .collect(),
+        ..Overview::of_lock_table(rows, schedules)
+    })
 }
 
 /// Adds the waiters, the earlier runs and the skips.

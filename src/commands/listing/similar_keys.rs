@@ -31,7 +31,7 @@ pub(in crate::commands) fn similar(
     }
 }
 
-/// Returns the keys that have a recent lease in the history, a row in the lock table, or a schedule.
+/// Returns the keys that have a recent lease in the history, a row in the lock table, a schedule or a service.
 fn known_keys(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
     let recent = Query {
         limit: 10_000,
@@ -48,8 +48,12 @@ fn known_keys(session: &mut Session) -> Result<BTreeSet<Key>, Error> {
         keys.insert(row.grant.key);
     })?;
 
-    let schedules = session.ask(|store| store.logbooks(None))?;
-    keys.extend(schedules.iter().map(|state| state.job.key()).cloned());
+    keys.extend(
+        session
+            .ask(|store| store.declarations(None))?
+            .keys()
+            .cloned(),
+    );
     Ok(keys)
 }
 
@@ -72,7 +76,11 @@ fn likeness(typed: &str, key: &str) -> f64 {
 pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Result<bool, Error> {
     let last = Query::last(key, Ends::All);
     Ok(session.rows(key)?.iter().all(|row| row.kind == Kind::Block)
-        && session.ask(|store| store.logbooks(Some(key)))?.is_empty()
+        && session
+            .ask(|store| store.declarations(Some(key)))?
+            .keys()
+            .next()
+            .is_none()
         && session.optional(|store| store.history(&last))?.is_empty())
 }
 

@@ -7,6 +7,7 @@ mod mail;
 mod outage;
 mod result;
 mod runner;
+mod service;
 mod setup;
 #[cfg(test)]
 pub(super) mod simulated;
@@ -97,7 +98,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         None
     };
     match obtained.answer {
-        Ok(granted) => Runner::new(&spec, setup, granted, waited, store).run_job(mail),
+        Ok(granted) => Runner::new(&spec, setup, granted, waited, settings).run_job(mail),
         Err(refusal) => {
             setup.guard.dismiss();
 

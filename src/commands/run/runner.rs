@@ -11,8 +11,10 @@ use super::delivery::Delivery;
 use super::epilogue::{Epilogue, Hook, HookCall};
 use super::mail::RunMail;
 use super::result::RunResult;
+use super::service::ServiceReporter;
 use super::setup::Setup;
 use super::spec::RunSpec;
+use crate::config::Settings;
 use crate::exit::Exit;
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
@@ -24,7 +26,7 @@ use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::{End, Entry, Grant, Owner, to_millis};
 use crate::output::{self, Console};
-use crate::store::{Endpoint, Released, RunContext};
+use crate::store::{Released, RunContext};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
@@ -58,6 +60,7 @@ pub(super) struct Runner<'a> {
     /// What the history gets for a scheduled, a failed or a stopped run.
     context: RunContext,
     is_history_full: bool,
+    service: Option<ServiceReporter>,
 }
 
 impl<'a> Runner<'a> {
@@ -66,7 +69,7 @@ impl<'a> Runner<'a> {
         mut setup: Setup,
         granted: Granted,
         waited: Duration,
-        store: &dyn Endpoint,
+        settings: &Settings,
     ) -> Self {
         let grant = granted.grant;
         let took = output::exactly(waited);
@@ -75,7 +78,20 @@ impl<'a> Runner<'a> {
             grant.key, grant.token, grant.owner
         ));
 
+        let service = if spec.claim.is_service {
+            let host = setup.claimant.host.clone();
+            Some(ServiceReporter::new(
+                settings,
+                grant.clone(),
+                host,
+                setup.console,
+            ))
+        } else {
+            None
+        };
+
         Self {
+            service,
             context: spec.context(setup.scheduled_start.as_ref()),
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
@@ -83,8 +99,8 @@ impl<'a> Runner<'a> {
             record: LeaseFacts {
                 slots: spec.claim.terms.slots,
                 ttl: spec.claim.ttl.get(),
-                fence: store.fence(&grant),
-                table: store.table(),
+                fence: settings.endpoint.fence(&grant),
+                table: settings.endpoint.table(),
                 grant,
             },
             sent: granted.sent,
@@ -131,6 +147,9 @@ impl<'a> Runner<'a> {
         }
         events.dismiss_store();
         self.setup.guard.dismiss();
+        if let Some(service) = self.service {
+            service.finish(&outcome);
+        }
 
         let role = mail.and_then(|mail| mail.role_after(&outcome, start));
         job_result.print(&outcome, role, console);
@@ -207,7 +226,8 @@ impl<'a> Runner<'a> {
                 }
             }
 
-            if let Some(ended) = job_end(&events) {
+            let ended = job_end(&events);
+            if let Some(ended) = ended {
                 // A signal may have arrived after the wait returned, but before the job ended.
                 incoming.extend(self.setup.events.pending_signals());
                 if machine.is_undisturbed() && may_be_shutdown(ended) {
@@ -217,6 +237,9 @@ impl<'a> Runner<'a> {
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
 
             actions.extend(machine.handle_all(events, now));
+            if let (Some(service), Some(ended)) = (&self.service, ended) {
+                service.ended(ended, &machine);
+            }
         }
     }
 
@@ -261,7 +284,12 @@ impl<'a> Runner<'a> {
 
         Some(match report {
             Report::Ready => return None,
-            Report::Started(_) => Event::Started,
+            Report::Started(_) => {
+                if let Some(service) = &mut self.service {
+                    service.started();
+                }
+                Event::Started
+            }
             Report::NotStarted(fault) => Event::NotStarted(fault),
             // The job stopped because it needs the terminal, which dblock now has. This happens
             // after `fg`, because a shell sends no signal to a background job that is running.

@@ -109,6 +109,7 @@ impl RunSpec {
     fn is_repeatable(&self) -> bool {
         let has_plain_lock = self.claim.condition.is_none() && !self.claim.terms.is_shared();
         has_plain_lock
+            && !self.claim.is_service
             && !self.accepts_other_statuses
             && config::is_recorded_exactly(&self.command)
             && !terminal::has_input()
@@ -265,7 +266,8 @@ fn claim(args: &RunOptions, kill_after: Duration) -> Claim {
 
     let mut claim = Claim::new(&args.lock, Kind::Run)
         .with_condition(condition)
-        .shared_if(args.shared);
+        .shared_if(args.shared)
+        .service_if(args.service);
     claim.time_limit = args.timeout.map(|timeout| TimeLimit {
         length: timeout.saturating_add(kill_after),
         is_own: !args.has_default_timeout,
@@ -356,6 +358,7 @@ fn need_own_lease(args: &RunOptions) -> Vec<&'static str> {
         trigger: _,
         at_most_once: _,
         prefer: _,
+        service: _,
         // Released versions accept these without a warning, and a silent line has to stay silent.
         success_exit: _,
         kill_mode: _,
@@ -417,6 +420,7 @@ fn rerun_options(args: &RunOptions) -> Vec<String> {
         on_success: _,
         output_on_failure: _,
         // With these, `status` suggests no command: see `RunSpec::is_repeatable`.
+        service: _,
         once: _,
         order: _,
         shared: _,

@@ -15,7 +15,7 @@ use crate::lock::{Claimant, Grant, Query};
 use crate::output;
 use crate::system::clock;
 use crate::views::StatusRow;
-use crate::views::status::{Diagnosed, ScheduleJson};
+use crate::views::status::{Diagnosed, ScheduleJson, ServiceJson};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
     let filter = RowFilter::of(args);
@@ -56,7 +56,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         let advice = format_args!("diagnoses may be missing: cannot read {unread}");
         session.console.advise(&advice);
     }
-    let diagnoses = overview.diagnoses;
+    let diagnoses = &overview.diagnoses;
     let waiters = waiters(session, filter)?;
 
     let mut array = output::JsonArray::default();
@@ -77,18 +77,29 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         output::print(&array.element(&row)?)?;
     }
 
+    // A service that has a lease is in the array already.
+    for (key, service) in &overview.services {
+        if overview.is_idle(key) {
+            let diagnosis = diagnoses.get(key);
+            let row = Diagnosed::new(ServiceJson::new(service, diagnosis), diagnosis);
+            output::print(&array.element(&row)?)?;
+        }
+    }
+
     output::print(&array.end())?;
     Ok(all_held)
 }
 
-/// Prints the keys, including those that only have a schedule. `--all` appends the history-only keys.
+/// Prints the keys, including those that only have a schedule or a service. `--all` appends the history-only keys.
 fn print_keys(session: &mut Session, args: &StatusArgs, filter: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
     let all_held = each_row(session, filter, |row| {
         keys.insert(row.grant.key);
     })?;
-    let schedules = schedules(session, filter)?;
-    keys.extend(schedules.iter().map(|schedule| schedule.job.key()).cloned());
+    let mut declared = session.ask(|store| store.declarations(filter.only_key()))?;
+    declared.schedules.retain(|it| filter.shows_schedule(it));
+    declared.services.retain(|it| filter.shows_service(it));
+    keys.extend(declared.keys().cloned());
 
     let lines: String = keys.iter().map(|key| format!("{key}\n")).collect();
     output::print(&lines)?;

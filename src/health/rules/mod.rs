@@ -9,6 +9,7 @@ use super::facts::{Facts, remaining_time_limit};
 use super::kind::DiagnosisKind;
 use super::mismatch;
 use super::past::RUNS;
+use super::service;
 use super::suggestions::{self, Rerun};
 use crate::lock::{Ending, Entry, Holder, Kind, State};
 use crate::masking::without_passwords;
@@ -45,7 +46,34 @@ const RULES: &[fn(Facts<'_>) -> Option<Diagnosis>] = &[
 
 /// Diagnoses a key. Returns `None` if it is healthy, which an overdue job never is.
 pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
-    RULES.iter().find_map(|rule| rule(facts))
+    let of_service = service::diagnose(facts);
+    if of_service.is_some() || facts.is_only_a_service() {
+        return of_service;
+    }
+
+    let diagnosis = RULES.iter().find_map(|rule| rule(facts))?;
+    Some(with_note(diagnosis, facts))
+}
+
+/// Adds the note of the run that a diagnosis is about. A job without a schedule often belongs to
+/// CI, where the host is gone by now, but the note has the build's URL.
+fn with_note(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    let lease = match diagnosis.kind {
+        _ if facts.schedule.is_some() => return diagnosis,
+        DiagnosisKind::Stuck => facts.oldest_row(Holder::is_running),
+        DiagnosisKind::HostDied => facts.oldest_row(|row| row.state == State::Expired),
+        DiagnosisKind::Failing => None,
+        _ => return diagnosis,
+    };
+
+    let who = lease.map(|row| &row.claimant).or(facts.last_runner());
+    match who.and_then(|who| who.note.as_deref()) {
+        Some(note) => {
+            let note = NextStep::Sentence(plain(note));
+            diagnosis.and(FollowUp::new("its note", "the run's note", note))
+        }
+        None => diagnosis,
+    }
 }
 
 /// A run still holds its lease, but has stopped renewing it.
@@ -337,8 +365,19 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
 
     let host = &last_run.claimant.host;
     let headline = format!("since {since}, {stopped}{failed}, last on {host}");
-    let step = "if nobody has meant to stop it, check whether its caller times it out";
-    Diagnosis::new(DiagnosisKind::Failing, &headline, step).warning_if(true)
+    let diagnosis = match last_run.revoker() {
+        Some(operator) => {
+            let step = format!("ask {operator}, who stopped the last run with force-release");
+            let resolve = NextStep::Command(suggestions::resolve(facts));
+            let dismiss = FollowUp::new("dismiss", "if it need not run again", resolve);
+            Diagnosis::new(DiagnosisKind::Failing, &headline, &step).and(dismiss)
+        }
+        None => {
+            let step = "if nobody has meant to stop it, check whether its caller times it out";
+            Diagnosis::new(DiagnosisKind::Failing, &headline, step)
+        }
+    };
+    diagnosis.warning_if(true)
 }
 
 /// Returns whether a failed run still needs attention.

@@ -392,3 +392,47 @@ fn an_overdue_job_has_a_diagnosis_whatever_else_is_true() {
         }
     }
 }
+
+fn advice_after(scenario: &str, change: impl Fn(&mut Entry)) -> String {
+    let mut overview = overview_of(&[("k", scenario)]);
+    for past in overview.pasts.values_mut() {
+        change(past.last.as_mut().expect("a run"));
+    }
+    overview.judge();
+    overview.troubles()[0].1.advice()
+}
+
+#[test]
+fn only_a_job_without_a_schedule_has_its_note_in_the_advice() {
+    let in_ci = |run: &mut Entry| run.claimant.note = Some("https://ci.example/7".into());
+    for scenario in [
+        "failed 2h, failed 1h",
+        "died 2h, died 1h",
+        "stopped 2h, stopped 1h",
+    ] {
+        let advice = advice_after(scenario, in_ci);
+        assert!(
+            advice.ends_with("the run's note: https://ci.example/7)"),
+            "{advice}"
+        );
+    }
+    assert!(!advice_after("cron, ok 29h, failed 5h", in_ci).contains("note"));
+}
+
+#[test]
+fn after_forced_releases_the_advice_names_the_operator() {
+    for reason in [
+        "revoked by ops@db-1",
+        "revoked by ops@db-1: only a trial",
+        "\"k\" was revoked by ops@db-1; the job was stopped: it died of SIGTERM",
+    ] {
+        let advice = advice_after("stopped 2h, stopped 1h", |run| {
+            (run.ending, run.reason) = (Ending::Revoked, Some(reason.into()));
+        });
+        assert_eq!(
+            advice,
+            "ask ops@db-1, who stopped the last run with force-release \
+             (if it need not run again: dblock resolve k --reason TEXT)"
+        );
+    }
+}

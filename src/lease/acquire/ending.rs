@@ -23,7 +23,7 @@ impl Acquisition {
     /// to succeed, even past that deadline.
     pub(super) fn call_deadline(&self, sleep: Duration, now: Tick) -> Option<Tick> {
         let deadline = self.deadline()?;
-        if self.store_contact.has_responded() || self.wanted.scheduled_start.is_some() {
+        if self.store_contact.has_responded() || self.wanted.outwaits_outage {
             Some((deadline + FINAL_WAIT).max(now + sleep + self.time_for_a_call()))
         } else {
             // Until the store responds, all calls share one timeout. Pauses do not count towards
@@ -39,16 +39,20 @@ impl Acquisition {
 
     /// Returns the deadline for retrying errors. The first contact has its own timeout. After a
     /// response, a waiter retries for its whole wait. A scheduled job always does, because
-    /// nothing would restart it.
+    /// nothing would restart it, and so does a service.
     pub(super) fn deadline(&self) -> Option<Tick> {
         let first_contact = self.wanted.connect_timeout;
         let contact_ends = self.first_call_at + first_contact;
         let end = match self.wanted.wait_limit {
-            WaitLimit::For(length) if self.wanted.scheduled_start.is_some() => {
+            WaitLimit::For(length) if self.wanted.outwaits_outage => {
                 contact_ends.max(self.started + length)
             }
             WaitLimit::For(length) if self.store_contact.has_responded() => self.started + length,
-            WaitLimit::Forever if self.store_contact.has_responded() => return None,
+            WaitLimit::Forever
+                if self.store_contact.has_responded() || self.wanted.outwaits_outage =>
+            {
+                return None;
+            }
             _ => contact_ends,
         };
 

@@ -43,6 +43,8 @@ pub(crate) struct Wanted {
     /// very request, so a lone nightly job would otherwise be skipped. A caller that has set a
     /// limit gets that limit.
     pub outwaits_settling: bool,
+    /// Whether to wait for a store that has never answered, for as long as for the key.
+    pub outwaits_outage: bool,
     /// The timeout for the store's first response.
     pub connect_timeout: Duration,
 }
@@ -74,6 +76,7 @@ impl Wanted {
         self.terms.once_per = Some(start.remaining());
         self.wait_limit = WaitLimit::For(start.wait_limit());
         self.outwaits_settling = true;
+        self.outwaits_outage = true;
         self.scheduled_start = Some(start);
         self
     }

@@ -22,7 +22,7 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation, Ttl,
 };
 use crate::records::Mark;
-use crate::schedule::ScheduleState;
+use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::finding::PERSISTENCE;
 use crate::store::parts::Amendment;
@@ -532,11 +532,22 @@ impl<C: KvBackend> Locks for Quorum<C> {
 
 impl<C: KvBackend> Records for Quorum<C> {
     /// Returns the newest copy of each state, because a server may have missed the last runs.
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let mut all = self.ask(|server| server.schedule_states(key))?.concat();
-        all.sort_by_key(|state| (state.job.key().clone(), state.staleness()));
-        all.dedup_by(|next, last| next.job.key() == last.job.key());
-        Ok(all)
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
+        let mut schedules = Vec::new();
+        let mut services = Vec::new();
+        for copy in self.ask(|server| server.declarations(key))? {
+            schedules.extend(copy.schedules);
+            services.extend(copy.services);
+        }
+
+        schedules.sort_by_key(|state| (state.job.key().clone(), state.staleness()));
+        schedules.dedup_by(|next, last| next.job.key() == last.job.key());
+        services.sort_by_key(|service| (service.key.clone(), Reverse(service.freshness())));
+        services.dedup_by(|next, last| next.key == last.key);
+        Ok(Declarations {
+            schedules,
+            services,
+        })
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {

@@ -1,7 +1,7 @@
-//! The cells with a key's schedule and marks, and how to copy them from server to server.
+//! The cells with a key's schedule, service and marks, and how to copy them from server to server.
 
 use super::contract::{CellChange, Mutation, Name, Snapshot};
-use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, schedule_slots};
+use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, SERVICE_SLOT, schedule_slots};
 use crate::records::{JobRecords, Mark, MarkKind};
 use crate::schedule::ScheduleState;
 
@@ -11,16 +11,18 @@ pub(super) enum RecordKind {
     Once,
     Order,
     Schedule,
+    Service,
 }
 
 impl RecordKind {
-    pub(super) const ALL: [Self; 3] = [Self::Once, Self::Order, Self::Schedule];
+    pub(super) const ALL: [Self; 4] = [Self::Once, Self::Order, Self::Schedule, Self::Service];
 
     fn slots(self) -> Vec<u16> {
         match self {
             Self::Once => vec![ONCE_SLOT],
             Self::Order => vec![ORDER_SLOT],
             Self::Schedule => schedule_slots().collect(),
+            Self::Service => vec![SERVICE_SLOT],
         }
     }
 
@@ -33,6 +35,11 @@ impl RecordKind {
 
         let slot = *self.slots().first()?;
         let row = snapshot.rows().remove(&slot)?;
+        if let Self::Service = self {
+            // Any copy will do, because the service's next report brings it up to date.
+            return Some(0);
+        }
+
         let mark = Mark::read(row, snapshot.moment())?;
         Some(match mark.kind {
             MarkKind::Done => 0,

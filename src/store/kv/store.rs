@@ -11,7 +11,8 @@ use crate::lock::{
     is_state_slot, retired_slots, rules, to_millis,
 };
 use crate::records::Mark;
-use crate::schedule::{self, ScheduleState};
+use crate::schedule;
+use crate::store::Declarations;
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records};
 use crate::store::queue::{Queue, WaiterAhead};
@@ -503,13 +504,13 @@ impl<C: KvBackend> Locks for KvStore<C> {
 }
 
 impl<C: KvBackend> Records for KvStore<C> {
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let states = self
-            .all(key)?
-            .iter()
-            .filter_map(|snapshot| ScheduleState::of(&snapshot.rows(), snapshot.moment()))
-            .collect();
-        Ok(states)
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
+        let snapshots = self.all(key)?;
+        let rows = snapshots.iter().flat_map(|snapshot| {
+            let rows = snapshot.rows().into_values();
+            rows.map(|row| (row, snapshot.moment()))
+        });
+        Ok(Declarations::among(rows))
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {

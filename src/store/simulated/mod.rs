@@ -23,7 +23,7 @@ use crate::lock::{
     Waiter,
 };
 use crate::records::Mark;
-use crate::schedule::ScheduleState;
+use crate::store::Declarations;
 use crate::system::clock::Tick;
 
 /// All that a backup has.
@@ -242,7 +242,7 @@ impl Waiters for Connection {
 }
 
 impl Records for Connection {
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
         let memory = &self.reach()?.tables.memory;
         let keys = memory
             .keys
@@ -250,7 +250,7 @@ impl Records for Connection {
             .filter(|(own, _)| key.is_none_or(|key| key == *own));
         let rows = keys.flat_map(|(_, rows)| rows.values());
         let known = rows.filter(|row| !self.unknown_slots.contains(&row.grant.slot));
-        Ok(ScheduleState::all(
+        Ok(Declarations::among(
             known.map(|row| (row.clone(), memory.now)),
         ))
     }

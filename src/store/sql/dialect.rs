@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Grant, Key, Owner, Row, schedule_slots, to_millis};
+use crate::lock::{Grant, Key, Owner, Row, SERVICE_SLOT, schedule_slots, to_millis};
 use crate::store::history::HostMatch;
 
 /// A database's syntax for the parts of SQL that are not portable.
@@ -133,10 +133,10 @@ impl Dialect {
         format!("{key} AND owner_id IN ({ids})")
     }
 
-    /// Matches the schedule state of a key, or of all keys.
-    pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
+    /// Matches the schedule state and the service of a key, or of all keys.
+    pub(crate) fn of_declarations(&self, key: Option<&Key>) -> String {
         let slots = join(schedule_slots().map(|slot| slot.to_string()), ",");
-        format!("slot IN ({slots}) AND {}", self.of_keys(key))
+        format!("slot IN ({slots},{SERVICE_SLOT}) AND {}", self.of_keys(key))
     }
 
     /// Matches the history entries of a host.

@@ -14,7 +14,8 @@ use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ends, Entry, Grant, Key, Now, Query, Released, Skip, Skips, retired_slots};
 use crate::records::Mark;
-use crate::schedule::{self, ScheduleState};
+use crate::schedule;
+use crate::store::Declarations;
 use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::history::HostMatch;
 use crate::store::parts::Amendment;
@@ -147,10 +148,10 @@ impl<S: SqlStore> Backend for S {
 }
 
 impl<S: SqlStore> Records for S {
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let query = S::Client::select_locks(&S::Client::SQL.of_schedules(key));
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
+        let query = S::Client::select_locks(&S::Client::SQL.of_declarations(key));
         let answer = self.client().ask(query)?;
-        Ok(ScheduleState::all(answer.read(read_row)?))
+        Ok(Declarations::among(answer.read(read_row)?))
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {

@@ -19,7 +19,8 @@ use crate::lock::{
     Skip, Skips, Ttl, Waiter, rules,
 };
 use crate::records::{self, Mark};
-use crate::schedule::{self, ScheduleState};
+use crate::schedule;
+use crate::store::Declarations;
 use crate::store::history::HostMatch;
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, History, Link, Locks, Records, Waiters};
@@ -318,9 +319,9 @@ impl Waiters for SqliteStore {
 }
 
 impl Records for SqliteStore {
-    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+    fn declarations(&mut self, key: Option<&Key>) -> Result<Declarations> {
         self.read(|tx| tx.rows(key, |row, now| Some((row, now))))
-            .map(ScheduleState::all)
+            .map(Declarations::among)
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {

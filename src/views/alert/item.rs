@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::alert::{Alert, Notification};
-use crate::health::{AlertSeverity, Diagnosis, Success};
+use crate::health::{AlertSeverity, Diagnosis};
 use crate::lock::Key;
 use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain, rfc3339};
@@ -77,7 +77,22 @@ impl AlertItem {
                 from,
                 success,
                 resolution,
-            } => Self::of_recovery(key, from, success.as_ref(), resolution.as_deref(), now),
+                is_service_up,
+            } => {
+                let how = match (resolution, success) {
+                    _ if *is_service_up => "The service is up again".to_owned(),
+                    (Some(by_whom), _) => format!("It was resolved {by_whom}"),
+                    (None, Some(run)) => {
+                        let at = moment_in_zone(run.at, now);
+                        format!("It succeeded at {at} on {}", run.host)
+                    }
+                    (None, None) if from == Notification::RESTARTED => {
+                        "You will hear more only if that run fails".to_owned()
+                    }
+                    (None, None) => "It no longer needs attention".to_owned(),
+                };
+                Self::of_recovery(key, from, &how)
+            }
             Notification::Missed(alert) => Self::of_alert(AlertEvent::Missed, key, alert, now),
             Notification::Restarted { problem } => {
                 let name = Notification::RESTARTED;
@@ -132,24 +147,7 @@ impl AlertItem {
         }
     }
 
-    fn of_recovery(
-        key: &Key,
-        trouble: &str,
-        success: Option<&Success>,
-        resolution: Option<&str>,
-        now: HostTime,
-    ) -> Self {
-        let how = match (resolution, success) {
-            (Some(by_whom), _) => format!("It was resolved {by_whom}"),
-            (None, Some(run)) => {
-                let at = moment_in_zone(run.at, now);
-                format!("It succeeded at {at} on {}", run.host)
-            }
-            (None, None) if trouble == Notification::RESTARTED => {
-                "You will hear more only if that run fails".to_owned()
-            }
-            (None, None) => "It no longer needs attention".to_owned(),
-        };
+    fn of_recovery(key: &Key, trouble: &str, how: &str) -> Self {
         let cause = match trouble {
             Notification::RESTARTED => "the interruption",
             diagnosis => diagnosis,

@@ -62,6 +62,7 @@ pub(crate) fn card(
         }
     }
 
+    card.service(facts);
     card.queue(facts, overview.skips.get(key));
     card.runs(facts, overview.outputs.get(key));
     for mark in &overview.marks {
@@ -245,6 +246,23 @@ impl Card {
         }
     }
 
+    /// Says whether a service is up.
+    fn service(&mut self, facts: Facts<'_>) {
+        let Some(service) = facts.service else {
+            return;
+        };
+
+        let since = facts.time(service.down_since());
+        let state = if service.is_up(facts.rows) {
+            "up".to_owned()
+        } else if service.is_running(facts.rows) {
+            "starting; it counts as up after a minute".to_owned()
+        } else {
+            format!("not up since {since}")
+        };
+        self.add("service", &state);
+    }
+
     /// Adds what the key remembers of `--once` or `--order`.
     fn mark(&mut self, mark: &Mark, now: HostTime) {
         let host = &mark.setter.host;
@@ -296,7 +314,8 @@ impl Card {
         {
             self.failed_run(facts, run, output);
         }
-        if facts.has_failed() && output.is_none() {
+        // A service's output goes to its manager's log, and not into cron's mail.
+        if facts.has_failed() && output.is_none() && !facts.is_only_a_service() {
             self.where_output_is(facts);
         }
 

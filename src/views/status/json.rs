@@ -1,11 +1,12 @@
-//! Schedules and diagnoses in `dblock status --json`.
+//! Schedules, services and diagnoses in `dblock status --json`.
 
 use serde::Serialize;
 
-use super::idle_state;
+use super::{idle_state, state_of_service};
 use crate::health::Diagnosis;
 use crate::lock::{Key, to_millis};
 use crate::output::text::rfc3339;
+use crate::records::Service;
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
 
@@ -84,6 +85,29 @@ impl<'a> ScheduleJson<'a> {
             missed: schedule.missed().map_or(0, |missed| missed.total),
             last_missed_at: schedule.missed().and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",
+            lease: NoLease::default(),
+        }
+    }
+}
+
+/// A service that nobody holds, in the JSON output of `status`.
+#[derive(Debug, Serialize)]
+pub(crate) struct ServiceJson<'a> {
+    key: &'a Key,
+    state: &'static str,
+    host: &'a str,
+    kind: &'static str,
+    #[serde(flatten)]
+    lease: NoLease,
+}
+
+impl<'a> ServiceJson<'a> {
+    pub(crate) fn new(service: &'a Service, diagnosis: Option<&Diagnosis>) -> Self {
+        Self {
+            key: &service.key,
+            state: state_of_service(diagnosis.is_some()),
+            host: &service.last_run().host,
+            kind: "service",
             lease: NoLease::default(),
         }
     }

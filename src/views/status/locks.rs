@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::idle_state;
+use super::{idle_state, state_of_service};
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Kind, SHARED, State};
 use crate::masking::shown_command;
@@ -14,7 +14,8 @@ use crate::output::text::{moment_in_zone, rough};
 use crate::schedule::ScheduleState;
 use crate::system::moment::HostTime;
 
-/// The rows of a key in the same state, or its schedule, or neither if it is free.
+/// The rows of a key in the same state, or its schedule. A service without a lease has neither,
+/// and nor has a free key.
 pub(super) struct LockLine<'a> {
     pub key: &'a Key,
     state: &'static str,
@@ -24,8 +25,8 @@ pub(super) struct LockLine<'a> {
 }
 
 /// The words for states, the strongest obstacle first.
-const STATES: [&str; 7] = [
-    "held", "revoked", "overdue", "expired", "blocked", "closed", "idle",
+const STATES: [&str; 9] = [
+    "held", "revoked", "down", "overdue", "expired", "stopped", "blocked", "closed", "idle",
 ];
 
 fn word(state: State) -> &'static str {
@@ -67,6 +68,9 @@ pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
 
         if let Some(schedule) = schedule {
             lines.push(new(key, idle_state(schedule), vec![], Some(schedule)));
+        } else if overview.services.contains_key(key) && overview.is_idle(key) {
+            let state = state_of_service(overview.diagnoses.contains_key(key));
+            lines.push(new(key, state, vec![], None));
         }
     }
     for key in &overview.free {
@@ -183,7 +187,14 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
         return vec![rough(age), last_success(schedule, overview.now)];
     }
     let [row, others @ ..] = &line.rows[..] else {
-        return vec![String::new()];
+        let Some(service) = overview.services.get(line.key) else {
+            return vec![String::new()];
+        };
+        let down_for = rough(service.now.since(service.down_since()));
+        return vec![
+            down_for,
+            format!("a service, last on {}", service.last_run().host),
+        ];
     };
 
     let who = at_host(&row.claimant);
@@ -206,7 +217,10 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     let facts = overview.facts(line.key);
     let waiting = blank_if_zero(facts.waiters.len() as u64);
     let skipped = blank_if_zero(overview.skips.get(line.key).copied().unwrap_or(0));
-    let usual = facts.usual().map(rough).unwrap_or_default();
+    let usual = match facts.service {
+        Some(_) => "always".to_owned(),
+        None => facts.usual().map(rough).unwrap_or_default(),
+    };
     let command = match row.kind {
         Kind::Run => shown_command(&row.claimant.command),
         Kind::Acquire | Kind::Block => String::new(),

@@ -8,7 +8,7 @@ mod locks;
 pub(crate) use self::card::{
     INDENT, card, headline, paragraph, paragraph_with, remark, short_cards,
 };
-pub(crate) use self::json::{Diagnosed, ScheduleJson};
+pub(crate) use self::json::{Diagnosed, ScheduleJson, ServiceJson};
 pub(crate) use self::list::{KeyedLine, lines, list_text};
 pub(super) use self::locks::last_success;
 use crate::schedule::ScheduleState;
@@ -20,6 +20,11 @@ fn idle_state(schedule: &ScheduleState) -> &'static str {
     } else {
         "idle"
     }
+}
+
+/// Returns the state of a service that nobody holds.
+fn state_of_service(is_in_trouble: bool) -> &'static str {
+    if is_in_trouble { "down" } else { "stopped" }
 }
 
 #[cfg(test)]

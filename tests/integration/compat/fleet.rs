@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use jiff::Timestamp;
+use nix::sys::signal::Signal::SIGTERM;
 
 use super::hosts::{Host, Pairing};
 use crate::lock::readers;
@@ -111,5 +112,18 @@ pub(super) fn once_outlasts_an_old_host(pairing: Pairing) {
         old.assert_runs("-k k");
         old.ok("gc");
         new.ok("run -k k --once false");
+    });
+}
+
+pub(super) fn a_service_outlasts_an_old_host(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        let service = new.call("run -k k --service").hold("exec sleep 60");
+        old.assert_busy("-k k");
+        service.signal(SIGTERM);
+        service.wait().signal(SIGTERM);
+
+        old.assert_runs("-k k");
+        old.ok("gc");
+        assert_eq!(new.row("k")["kind"], "service");
     });
 }

@@ -33,6 +33,7 @@ macro_rules! beside {
                 fleet::one_job_runs_at_a_time,
                 fleet::nobody_runs_beside_a_shared_holder,
                 fleet::once_outlasts_an_old_host,
+                fleet::a_service_outlasts_an_old_host,
                 stored::locks_and_history_stay,
                 stored::schedules_survive_an_old_host,
                 upgrade::a_running_job_goes_on,

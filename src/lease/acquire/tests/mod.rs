@@ -26,6 +26,7 @@ fn wanted(wait_limit: WaitLimit) -> Wanted {
         wait_limit,
         time_limit: None,
         outwaits_settling: wait_limit == WaitLimit::None,
+        outwaits_outage: false,
         connect_timeout: 5 * SECOND,
     }
 }

@@ -1,0 +1,302 @@
+//! What a key remembers of `--service`: that the service should be running, and when it last was.
+//!
+//! A lease does not show that. Its row may be gone, its holder may be a one-off command, and it may
+//! outlast the service's first process.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::codec;
+use crate::lock::rules::{self, Rows};
+use crate::lock::{Grant, Holder, Key, Now, Owner, Phase, Row, SERVICE_SLOT};
+use crate::system::moment::StoreTime;
+
+/// How long a service's first process has to live before the service counts as up. From then on,
+/// its holder confirms that at the same interval.
+pub(crate) const PROVEN: Duration = Duration::from_secs(60);
+
+/// With texts of this length, two runs fit into the row even if each character has to be escaped.
+const TEXT_CHARS: usize = 64;
+
+/// A key's service, as of one read of the store.
+#[derive(Clone, Debug)]
+pub(crate) struct Service {
+    pub key: Key,
+    /// The store's time at that read.
+    pub now: StoreTime,
+    record: Record,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Record {
+    /// When the service was declared, or last confirmed to be up.
+    confirmed_at: StoreTime,
+    /// The owner id of the lease that has confirmed it, until that run ends.
+    confirmed_by: Option<String>,
+    /// The end of that run or, until it has ended, of a lease that is renewed at `confirmed_at`.
+    up_until: StoreTime,
+    /// The end of the last block. For a block without an end, this is when it was placed or lifted.
+    block_end: Option<StoreTime>,
+    last: ServiceRun,
+    previous: Option<ServiceRun>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ServiceRun {
+    owner: String,
+    pub host: String,
+    pub started_at: StoreTime,
+    /// When and how its first process ended. A host that dies reports no end.
+    pub end: Option<(StoreTime, String)>,
+}
+
+impl Service {
+    /// Reads a row. Returns `None` if it is not the record of a service.
+    pub(crate) fn read(row: &Row, now: Now) -> Option<Self> {
+        if row.grant.slot != SERVICE_SLOT {
+            return None;
+        }
+        Some(Self {
+            key: row.grant.key.clone(),
+            now: now.store_time(),
+            record: codec::decode_row(row),
+        })
+    }
+
+    /// Returns whether the service is up, given the key's rows.
+    pub(crate) fn is_up(&self, holders: &[Holder]) -> bool {
+        let owner = self.record.confirmed_by.as_ref();
+        owner.is_some_and(|owner| is_live(owner, holders))
+    }
+
+    /// Returns when a service that is not up was last up, or else when it was declared.
+    pub(crate) fn down_since(&self) -> StoreTime {
+        self.record.up_until.min(self.now)
+    }
+
+    /// Returns a time that never goes back, unless the store does.
+    pub(crate) fn confirmed_at(&self) -> StoreTime {
+        self.record.confirmed_at
+    }
+
+    /// Returns a value that is highest for the newest of a quorum's copies.
+    #[cfg(any(feature = "redis", feature = "etcd", feature = "zookeeper"))]
+    pub(crate) fn freshness(&self) -> impl Ord + use<> {
+        let Record { last, .. } = &self.record;
+        let ended_at = last.end.as_ref().map_or(last.started_at, |(at, _)| *at);
+        (self.confirmed_at().max(ended_at), self.record.block_end)
+    }
+
+    pub(crate) fn block_end(&self) -> Option<StoreTime> {
+        self.record.block_end
+    }
+
+    /// Returns the latest run, which may still be going on.
+    pub(crate) fn last_run(&self) -> &ServiceRun {
+        &self.record.last
+    }
+
+    pub(crate) fn previous_run(&self) -> Option<&ServiceRun> {
+        self.record.previous.as_ref()
+    }
+
+    /// Returns whether the latest run is still going on.
+    pub(crate) fn is_running(&self, holders: &[Holder]) -> bool {
+        let run = self.last_run();
+        run.end.is_none() && is_live(&run.owner, holders)
+    }
+
+    /// Returns whether the record has the wrong end for a block. Earlier versions do not update it.
+    pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
+        let noted = self.block_end().unwrap_or_default().since(self.now);
+        noted.abs_diff(maintenance_left(holders)) > PROVEN
+    }
+
+    /// Records the end of a key's block, after somebody has placed, changed or lifted it.
+    pub(crate) fn note_block(rows: &mut Rows, now: Now) {
+        let Some(mut service) = Self::among(rows, now) else {
+            return;
+        };
+
+        let left = maintenance_left(&rules::holders(rows, now));
+        service.record.block_end = Some(service.now + left);
+        service.write(rows, now);
+    }
+
+    fn among(rows: &Rows, now: Now) -> Option<Self> {
+        Self::read(rows.get(&SERVICE_SLOT)?, now)
+    }
+
+    fn write(self, rows: &mut Rows, now: Now) {
+        if Self::among(rows, now).is_some_and(|stored| stored.record == self.record) {
+            return;
+        }
+
+        // Before 0.2.1, `gc` knows no records, but keeps a success that counts.
+        let json = codec::encode(&self.record);
+        let row = Row {
+            phase: Phase::Done,
+            done_until: i64::MAX,
+            ..codec::json_row(&self.key, SERVICE_SLOT, &json, now)
+        };
+        rows.insert(SERVICE_SLOT, row);
+    }
+}
+
+fn maintenance_left(holders: &[Holder]) -> Duration {
+    let block = holders.iter().find(|row| row.is_maintenance());
+    block.map(|block| block.remaining).unwrap_or_default()
+}
+
+fn is_live(owner: &str, holders: &[Holder]) -> bool {
+    lease_of(owner, holders).is_some()
+}
+
+fn lease_of<'a>(owner: &str, holders: &'a [Holder]) -> Option<&'a Holder> {
+    holders
+        .iter()
+        .find(|row| row.grant.owner.as_str() == owner && row.state.is_live())
+}
+
+/// What the holder of a service tells the store.
+#[derive(Clone, Debug)]
+pub(crate) struct ServiceReport {
+    pub grant: Grant,
+    pub host: String,
+    /// Whether the store has yet to hear of this run. Only such a report declares the service, so a
+    /// running holder never undoes `dblock retire`.
+    pub is_first: bool,
+    /// Whether the first process has lived for [`PROVEN`], and has not lost its lease.
+    pub is_proven: bool,
+    /// How that process has ended, once it has.
+    pub end: Option<String>,
+}
+
+impl ServiceReport {
+    pub(crate) fn apply(&self, rows: &mut Rows, now: Now) {
+        let mut service = match Service::among(rows, now) {
+            Some(service) => service,
+            None if self.is_first => self.declaration(now.store_time()),
+            None => return,
+        };
+
+        let holders = rules::holders(rows, now);
+        self.note_run(&mut service.record, service.now);
+        self.note_uptime(&mut service.record, &holders, service.now);
+        service.write(rows, now);
+    }
+
+    fn owner(&self) -> &Owner {
+        &self.grant.owner
+    }
+
+    fn declaration(&self, now: StoreTime) -> Service {
+        let record = Record {
+            confirmed_at: now,
+            up_until: now,
+            last: self.run(now),
+            ..Record::default()
+        };
+        let key = self.grant.key.clone();
+        Service { key, now, record }
+    }
+
+    fn run(&self, started_at: StoreTime) -> ServiceRun {
+        ServiceRun {
+            owner: self.owner().to_string(),
+            host: self.host.chars().take(TEXT_CHARS).collect(),
+            started_at,
+            end: None,
+        }
+    }
+
+    fn note_run(&self, record: &mut Record, now: StoreTime) {
+        let is_own = |run: &ServiceRun| run.owner == self.owner().as_str();
+        if self.is_first && !is_own(&record.last) {
+            record.previous = Some(std::mem::replace(&mut record.last, self.run(now)));
+            // The key has been granted, so it is not blocked, whoever has lifted the block.
+            record.block_end = record.block_end.min(Some(now));
+        }
+
+        // The next holder may have been quicker to report its start.
+        let mut runs = std::iter::once(&mut record.last).chain(&mut record.previous);
+        if let Some(how) = &self.end
+            && let Some(run) = runs.find(|run| is_own(run))
+        {
+            run.end = Some((now, how.chars().take(TEXT_CHARS).collect()));
+        }
+    }
+
+    fn note_uptime(&self, record: &mut Record, holders: &[Holder], now: StoreTime) {
+        let own = self.owner().as_str();
+        let has_ended =
+            |owner: &mut String| !is_live(owner, holders) || (owner == own && self.end.is_some());
+        if record.confirmed_by.take_if(has_ended).is_some() {
+            record.up_until = record.up_until.min(now);
+        }
+
+        // With several slots, one holder confirms for all.
+        let is_left_to_another = record.confirmed_by.as_ref().is_some_and(|it| it != own);
+        if !self.is_proven || is_left_to_another {
+            return;
+        }
+
+        if self.end.is_some() {
+            record.confirmed_at = now;
+            record.up_until = now;
+        } else if let Some(lease) = lease_of(own, holders) {
+            record.confirmed_at = now;
+            record.confirmed_by = Some(own.to_owned());
+            record.up_until = now + lease.ttl;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Token;
+
+    #[test]
+    fn the_stored_format_stays() {
+        let json = concat!(
+            r#"{"confirmed_at":1,"confirmed_by":"b","up_until":2,"block_end":3,"#,
+            r#""last":{"owner":"b","host":"web-2","started_at":4,"end":null},"#,
+            r#""previous":{"owner":"a","host":"web-1","started_at":5,"end":[6,"exit 1"]}}"#
+        );
+        assert_eq!(codec::encode(&codec::decode::<Record>(json)), json);
+        assert_eq!(SERVICE_SLOT, 59_994);
+    }
+
+    #[test]
+    fn two_runs_with_the_longest_texts_fit_into_the_row() {
+        let now = Now {
+            clock: i64::MAX,
+            day: i64::MAX,
+        };
+        let mut rows = Rows::new();
+        for _ in 0..2 {
+            let report = ServiceReport {
+                grant: Grant {
+                    key: Key::from_store("k".into()),
+                    slot: 0,
+                    owner: Owner::generate(),
+                    token: Token(1),
+                },
+                host: "\"".repeat(255),
+                is_first: true,
+                is_proven: true,
+                end: Some("\"".repeat(255)),
+            };
+            report.apply(&mut rows, now);
+            Service::note_block(&mut rows, now);
+        }
+
+        let mut record = Service::among(&rows, now).expect("a service").record;
+        record.confirmed_by = Some(Owner::generate().to_string());
+        assert!(record.previous.is_some() && codec::fits_in_row(&record));
+    }
+}
