@@ -257,6 +257,20 @@ pub(super) fn promtool() -> Dblock {
 }
 
 #[test]
+fn the_metrics_have_a_job_without_a_schedule_only_if_it_is_named() {
+    let host = Host::new(&[]);
+    for _ in 0..2 {
+        host.store.run("deploy").job("exit 1").run().code(1);
+    }
+
+    for (command, is_reported) in [("dblock metrics", false), ("dblock metrics deploy", true)] {
+        let metrics = host.call(command).run().code(0);
+        let has_problem = metrics.text().contains("dblock_key_trouble{key=\"deploy\"");
+        assert_eq!(has_problem, is_reported, "{metrics:?}");
+    }
+}
+
+#[test]
 fn slow_prometheus() {
     let host = Host::new(&[]);
     let file = host.store.file("dblock.prom");

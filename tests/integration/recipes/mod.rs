@@ -11,6 +11,7 @@ mod pipelines;
 mod prometheus_rules;
 mod readme;
 mod screen;
+mod services;
 mod tasks;
 mod tutorial;
 
@@ -412,21 +413,27 @@ fn a_systemd_timer() {
     let start = start.expect("a command").replace("/opt/", "");
     host.call(&start).run().code(0);
     assert_eq!(host.calls(), "report.sh \n");
-    // Not every machine has systemd.
-    let program = host.programs.join("report.sh").display().to_string();
-    let units = [("report.service", service), ("report.timer", timer)];
+    assert_systemd_accepts(
+        &host,
+        &[("report.service", service), ("report.timer", timer)],
+    );
+}
+
+/// Has systemd check units, each given with its name. Not every machine has systemd.
+fn assert_systemd_accepts(host: &Host, units: &[(&str, &str)]) {
     for (name, unit) in units {
-        let unit = unit.replace("/usr/bin/dblock", &program);
+        let unit = unit.replace("/usr/bin/dblock", env!("CARGO_BIN_EXE_dblock"));
         fs::write(host.store.file(name), unit).expect("a file");
     }
     // With an empty search path, systemd reads only this folder, and so cannot warn about the
     // machine's own units. Every service requires this target.
     fs::write(host.store.file("sysinit.target"), "[Unit]\n").expect("a file");
-    let folder = host.store.file("");
+
     let verify = "! command -v systemd-analyze >/dev/null || \
-                  systemd-analyze verify --man=no ./report.timer ./report.service";
-    let call = host.call(verify).env("SYSTEMD_UNIT_PATH", "");
-    let verified = call.cwd(&folder).run().code(0);
+                  systemd-analyze verify --man=no \"$@\"";
+    let paths = units.iter().map(|(name, _)| host.store.file(name));
+    let call = host.call(verify).arg("sh").args(paths);
+    let verified = call.env("SYSTEMD_UNIT_PATH", "").run().code(0);
     assert_eq!(verified.stderr_text(), "");
 }
 
@@ -579,6 +586,37 @@ fn a_lock_lasts_across_several_ci_jobs() {
 }
 
 #[test]
+fn only_keys_with_the_prefix_page_and_the_others_are_mailed() {
+    let entries = recipe("Keep CI off the pager")[0].replace("/usr/local/bin/", "");
+    let commands = Vec::from_iter(entries.lines().skip(1).map(cron_command));
+    let [pager, mail, gc] = &commands[..] else {
+        panic!("three entries are expected");
+    };
+    let host = Host::new(&[]);
+    host.program("tell-pagerduty", "cat >>\"$CALLS\"");
+    for key in ["prod-deploy", "preview-17"].repeat(2) {
+        host.store.run(key).job("exit 1").run().code(1);
+    }
+    let killed_build = "dblock acquire --key preview-23 --ttl 1h";
+    host.call(killed_build).run().code(0);
+    host.store.expire("preview-23");
+
+    host.call(pager).run().code(0).stdout("");
+    let paged = host.calls();
+    assert!(paged.contains("prod-deploy: FAILING"), "{paged}");
+    assert!(!paged.contains("preview"), "{paged}");
+
+    let mailed = host.call(mail).run().code(0);
+    for problem in ["preview-17: FAILING", "preview-23: HOST DIED"] {
+        assert!(mailed.text().contains(problem), "{mailed:?}");
+    }
+
+    host.call(gc).run().code(0).stdout("").quiet();
+    let status = host.call("dblock status").run().code(0);
+    assert!(!status.text().contains("HOST DIED"), "{status:?}");
+}
+
+#[test]
 fn a_script_with_a_lock_around_several_steps() {
     let steps = ["step-one.sh", "step-two.sh", "step-three.sh"];
     let host = Host::new(&steps);
@@ -703,47 +741,6 @@ fn a_job_on_another_host() {
     host.call(recipe("A job on another host")[0]).run().code(0);
     let calls = host.calls();
     assert!(calls.ends_with("\nreport.sh \n"), "{calls}");
-}
-
-#[test]
-fn a_service_on_one_host_at_a_time() {
-    let [unit, crontab] = recipe("A service on one host")[..] else {
-        panic!("a unit and a crontab are expected");
-    };
-    let setting = |name: &str| {
-        let value = unit.lines().find_map(|line| line.strip_prefix(name));
-        value
-            .expect(name)
-            .replace("/usr/bin/", "")
-            .replace("/opt/", "")
-    };
-    let host = Host::new(&[]);
-    // A shell could miss the signal while it starts a child.
-    let script = r#"exec perl -e '$| = 1; $SIG{HUP} = sub { print "reloaded\n" };
-        $SIG{TERM} = sub { exit 0 }; print "$$\n"; sleep 1 while 1'"#;
-    host.program("worker", script);
-    let in_this_test = |command: &str| {
-        let pid_file = host.store.file("worker.pid").display().to_string();
-        // `$$` is a dollar sign to systemd.
-        command
-            .replace("/run/worker/pid", &pid_file)
-            .replace("$$", "$")
-    };
-    let mut service = host
-        .call(&format!("exec {}", in_this_test(&setting("ExecStart="))))
-        .start();
-    service.job();
-    host.call(&cron_command(crontab).replace("/opt/", ""))
-        .run()
-        .code(0)
-        .quiet();
-    host.call(&in_this_test(&setting("ExecReload=")))
-        .run()
-        .code(0);
-    assert_eq!(service.lines(2)[1], "reloaded");
-    service.signal(nix::sys::signal::Signal::SIGTERM);
-    service.wait().code(0).quiet();
-    assert_eq!(host.calls(), "worker \n");
 }
 
 #[test]

@@ -16,6 +16,8 @@ const PAGE: &str = include_str!("../../../docs/tasks.md");
 const INVOICES: &str =
     "exec dblock run --every '0 11 * * *' --grace 3h --key invoices --at-most-once -- invoices.sh";
 
+const SERVICE: &str = "exec dblock run --service --key worker -- sh -c 'echo $$; exec sleep 600'";
+
 /// Returns the words that start a client of this make, such as `mysqldump`, as a server's administrator.
 fn client(make: Make, program: &str, server: &Server) -> String {
     let program = match make {
@@ -40,7 +42,7 @@ fn client(make: Make, program: &str, server: &Server) -> String {
 /// Follows the runbook for MySQL and MariaDB, with the clients of one make.
 fn move_with_clients_of(make: Make, old: TestStore<'static>, new: &TestStore<'_>) {
     let (from, to) = (old.database(), new.database());
-    let copy = recipe_in(PAGE, "Move to another database")[1]
+    let copy = recipe_in(PAGE, "Move to another database")[2]
         .replace(
             "mysqldump --host db1 --user root -p",
             &client(make, "mysqldump", from.server()),
@@ -121,7 +123,7 @@ fn no_job_runs_twice_in_a_move_to_another_postgres() {
         server.place().display(),
         server.port()
     );
-    let copy = recipe_in(PAGE, "Move to another database")[2]
+    let copy = recipe_in(PAGE, "Move to another database")[3]
         .replace("--host db1 --username postgres", &login)
         .replace("--host db2 --username postgres", &login)
         .replace(
@@ -139,7 +141,8 @@ fn no_job_runs_twice_in_a_move_to_another_postgres() {
 
 /// Follows the runbook while a job becomes due, and its host waits with the old URL.
 fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
-    let [block, _, _, unblock] = recipe_in(PAGE, "Move to another database")[..] else {
+    let [block, wait_for_jobs, _, _, unblock] = recipe_in(PAGE, "Move to another database")[..]
+    else {
         panic!("the runbook has other steps than this test knows");
     };
     let host = Host::with(old, &["invoices.sh", "report.sh"]);
@@ -159,7 +162,13 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     let trial = host.call(&format!("set -e\n{trial}\ndblock retire import"));
     trial.env("PGPASSWORD", PASSWORD).run().code(0);
 
+    let mut service = host.call(SERVICE).start();
+    service.job();
     host.call(block).run().code(0);
+    service.signal(Signal::SIGTERM);
+    service.wait();
+    host.call(wait_for_jobs).run().code(0);
+
     let waiter = host.call(INVOICES).start();
     wait::until("the host to wait", || {
         let status = host.call("dblock status invoices").run();
@@ -168,7 +177,11 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
     });
     let copy = host.call(&format!("set -e\n{copy}"));
     copy.env("PGPASSWORD", PASSWORD).run().code(0);
+    let mut service = on_new(SERVICE).start();
     on_new(unblock).run().code(0);
+    service.job();
+    service.signal(Signal::SIGTERM);
+    service.wait();
     on_new(import).run().code(0).stdout("imported\n");
     for entry in [INVOICES, INVOICES, &report] {
         on_new(entry).run().code(0);

@@ -1,0 +1,243 @@
+//! The recipes of docs/services.md, and those that it has replaced.
+
+mod supervisord;
+
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+
+use super::{Host, assert_systemd_accepts, cron_command, inline_code, recipe_in};
+use crate::support::dblock::Dblock;
+use crate::support::store::TestStore;
+
+const PAGE: &str = include_str!("../../../../docs/services.md");
+
+/// Prints its pid. It is not a shell script, because a shell could miss a signal while it starts a child.
+const WORKER: &str = r#"exec perl -e '$| = 1; $SIG{HUP} = sub { print "reloaded\n" };
+    $SIG{TERM} = sub { exit 0 }; print "$$\n"; sleep 1 while 1'"#;
+
+/// The manuals up to version 0.2.8 have this unit and this entry.
+const OLD_UNIT: &str = "\
+ExecStart=/usr/bin/dblock run --key worker --ttl 2m --wait --kill-mode mixed --kill-after 1m -- \
+sh -c 'echo $$$$ > /run/worker/pid; exec /opt/worker'
+ExecReload=/bin/sh -c 'test ! -e /run/worker/pid || kill -HUP $$(cat /run/worker/pid)'";
+const OLD_ENTRY: &str = "* * * * *  dblock run --key worker --ttl 2m --quiet --busy-exit 0 \
+                         --kill-mode mixed --kill-after 1m -- /opt/worker";
+
+fn example(title: &str) -> &'static str {
+    recipe_in(PAGE, title)[0]
+}
+
+fn host_with_worker() -> Host {
+    let host = Host::with(TestStore::on_one_server(), &[]);
+    host.program("worker", WORKER);
+    host
+}
+
+/// Returns a call of a unit's setting, such as `ExecStart=`, on the machine of this name.
+fn unit_command(host: &Host, unit: &str, setting: &str, machine: &str) -> Dblock {
+    let command = unit.lines().find_map(|line| line.strip_prefix(setting));
+    let pid_file = host.store.file(machine).display().to_string();
+    let command = command
+        .expect(setting)
+        .replace("/usr/bin/", "")
+        .replace("/opt/", "")
+        .replace("/run/worker/pid", &pid_file)
+        // `$$` is a dollar sign to systemd.
+        .replace("$$", "$");
+
+    host.call(&format!("exec {command}"))
+}
+
+fn cron_entry(host: &Host, crontab: &str) -> Dblock {
+    let command = cron_command(crontab).replace("/opt/", "");
+    host.call(&format!("exec {command}"))
+}
+
+/// The key still has a row, which is the service's record.
+fn assert_released(host: &Host) {
+    host.call("dblock run --key worker -- true").run().code(0);
+}
+
+fn assert_unit_reloads_and_hands_over(unit: &str) {
+    let host = host_with_worker();
+    let mut first = unit_command(&host, unit, "ExecStart=", "web-1").start();
+    first.job();
+    let mut standby = unit_command(&host, unit, "ExecStart=", "web-2").start();
+    host.wait_for_waiters("worker", 1);
+
+    for machine in ["web-1", "web-2"] {
+        let reload = unit_command(&host, unit, "ExecReload=", machine);
+        reload.run().code(0);
+    }
+    assert_eq!(first.lines(2)[1], "reloaded");
+    assert_eq!(host.calls(), "worker \n");
+
+    first.signal(SIGTERM);
+    first.wait().code(0).quiet();
+    standby.job();
+    standby.signal(SIGTERM);
+    standby.wait().code(0);
+    assert_released(&host);
+}
+
+fn assert_entry_starts_one_worker_and_leaves_no_standby(crontab: &str) {
+    let host = host_with_worker();
+
+    for starts in 1..=2 {
+        let mut service = cron_entry(&host, crontab).start();
+        service.job();
+        cron_entry(&host, crontab).run().code(0).stdout("").quiet();
+        assert_eq!(host.calls(), "worker \n".repeat(starts));
+
+        service.signal(SIGTERM);
+        service.wait().code(0).quiet();
+    }
+}
+
+#[test]
+fn the_unit_reloads_its_worker_and_hands_over_to_a_standby() {
+    assert_unit_reloads_and_hands_over(example("systemd"));
+}
+
+#[test]
+fn the_cron_entry_starts_one_worker_and_leaves_no_standby() {
+    assert_entry_starts_one_worker_and_leaves_no_standby(example("cron"));
+}
+
+#[test]
+fn the_unit_of_earlier_manuals_still_works() {
+    assert_unit_reloads_and_hands_over(OLD_UNIT);
+}
+
+#[test]
+fn the_cron_entry_of_earlier_manuals_still_works() {
+    assert_entry_starts_one_worker_and_leaves_no_standby(OLD_ENTRY);
+}
+
+#[test]
+fn systemd_accepts_the_unit() {
+    assert_systemd_accepts(&Host::new(&[]), &[("worker.service", example("systemd"))]);
+}
+
+#[test]
+fn a_standby_takes_over_from_a_crashed_worker_that_has_left_a_child() {
+    let host = host_with_worker();
+    host.program("worker", &format!("sleep 600 &\n{WORKER}"));
+    let start = |machine| unit_command(&host, example("systemd"), "ExecStart=", machine).start();
+    let mut first = start("web-1");
+    let worker = first.job();
+    let mut standby = start("web-2");
+    host.wait_for_waiters("worker", 1);
+
+    worker.signal(SIGKILL);
+    first.wait().fails();
+    standby.job();
+    standby.signal(SIGTERM);
+    standby.wait().code(0);
+}
+
+/// Returns the Deployment's command and its probe, for the container of this name.
+fn container(host: &Host, name: &str) -> [Dblock; 2] {
+    let own_file = host.store.file(name).display().to_string();
+    let deployment = example("Kubernetes")
+        .replace("/tmp/active", &own_file)
+        .replace("/opt/", "");
+    let lists: Vec<Vec<String>> = deployment
+        .lines()
+        .filter_map(|line| line.trim().split_once(": "))
+        .filter(|(field, _)| ["command", "args"].contains(field))
+        .map(|(_, list)| serde_json::from_str(list).expect("an array of texts"))
+        .collect();
+    let [command, arguments, probe] = &lists[..] else {
+        panic!("a command, its arguments and a probe are expected");
+    };
+
+    let exec = || host.call("exec \"$@\"").arg("sh");
+    [exec().args(command).args(arguments), exec().args(probe)]
+}
+
+#[test]
+fn the_probe_of_the_deployment_passes_on_a_standby_and_checks_the_active_worker() {
+    let host = host_with_worker();
+    host.program("healthcheck", "exit 3");
+    let start = |name| {
+        let [command, _] = container(&host, name);
+        command.start()
+    };
+    let probe = |name| {
+        let [_, probe] = container(&host, name);
+        probe.run()
+    };
+
+    let mut old = start("old");
+    old.job();
+    let mut new = start("new");
+    host.wait_for_waiters("worker", 1);
+    probe("old").code(3);
+    probe("new").code(0);
+
+    old.signal(SIGTERM);
+    old.wait().code(0);
+    new.job();
+    probe("new").code(3);
+    host.program("healthcheck", "");
+    probe("new").code(0);
+
+    new.signal(SIGTERM);
+    new.wait().code(0);
+}
+
+#[test]
+fn a_service_is_paused_resumes_after_the_block_and_is_removed() {
+    let host = host_with_worker();
+    // dblock learns of `force-release` at its next renewal at the latest.
+    let command = example("# Services")
+        .replace("/opt/", "")
+        .replace("--ttl 2m", "--ttl 9s");
+    let start = || host.call(&format!("exec {command}")).start();
+    let mut service = start();
+    service.job();
+
+    let pause = example("Pause or remove").replace("force-release", "force-release --yes");
+    host.call(&format!("set -e\n{pause}")).run().code(0);
+    service.wait().code(76);
+    let mut restarted = start();
+    host.wait_for_waiters("worker", 1);
+    assert_eq!(host.calls(), "worker \n");
+
+    // Instead of waiting for the block to run out, the test brings its end forward.
+    host.call("dblock block worker --for 1s").run().code(0);
+    restarted.job();
+    restarted.signal(SIGTERM);
+    restarted.wait().code(0);
+
+    let is_listed = || host.call("dblock status").run().text().contains("worker");
+    assert!(is_listed());
+    host.call(inline_code(PAGE, "dblock retire")).run().code(0);
+    assert!(!is_listed());
+}
+
+#[test]
+fn the_steps_for_a_restart_of_the_database_stop_a_service_and_start_it_again() {
+    const TASKS: &str = include_str!("../../../../docs/tasks.md");
+    let host = host_with_worker();
+    let start = || unit_command(&host, example("systemd"), "ExecStart=", "web-1").start();
+    let block = inline_code(TASKS, "dblock block --match '*' --for 2h");
+    let mut service = start();
+    service.job();
+
+    host.call(block).run().code(0);
+    service.signal(SIGTERM);
+    service.wait().code(0);
+    host.call(&format!("{block} --wait 30m")).run().code(0);
+
+    let mut service = start();
+    host.wait_for_waiters("worker", 1);
+    assert_eq!(host.calls(), "worker \n");
+    let unblock = inline_code(TASKS, "dblock unblock --match");
+    host.call(unblock).run().code(0);
+    service.job();
+    host.call("dblock status --check").run().code(0);
+
+    service.signal(SIGTERM);
+    service.wait().code(0);
+}
