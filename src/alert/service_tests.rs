@@ -462,7 +462,11 @@ fn a_run_without_the_option_does_not_count_as_up() {
     fleet.stop(0, "exit 0");
     fleet.acquire(0, "laptop");
     fleet.assert_pages_after(5 * MINUTE, "DOWN");
-    fleet.assert_says(&["on web-1", "the key is held by laptop"]);
+    fleet.assert_says(&[
+        "on web-1",
+        "the key is held by laptop for 5m, without --service",
+        "add --service",
+    ]);
 }
 
 #[test]

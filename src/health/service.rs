@@ -57,18 +57,25 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
 
     let since = facts.time(service.down_since());
     let mut headline = format!("not up since {since}; {}", describe(facts, run));
+    let mut step = format!(
+        "check the service manager and its log, starting with {}",
+        run.host
+    );
     if is_starting {
         headline += &format!("; {} has just started it again", service.last_run().host);
     } else if let Some(row) = facts.obstacle() {
         headline += &format!("; the key is {}", obstacle(row));
+        if service.is_stranger(row) {
+            headline += ", without --service";
+            step = format!(
+                "ask {} when that run will end; if it is the service, add --service to it",
+                at_host(&row.claimant)
+            );
+        }
     }
 
-    let step = format!(
-        "check the service manager and its log, beginning on {}",
-        run.host
-    );
     let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
-    let gone = FollowUp::new("if gone", "if the service was removed", retire);
+    let gone = FollowUp::new("if removed", "if the service was removed", retire);
     Diagnosis::new(DiagnosisKind::Down, &headline, &step).and(gone)
 }
 

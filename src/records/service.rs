@@ -109,6 +109,13 @@ impl Service {
         run.end.is_none() && is_live(&run.owner, holders)
     }
 
+    /// Returns whether a lease belongs to a run without `--service`, as it has had time to report.
+    pub(crate) fn is_stranger(&self, lease: &Holder) -> bool {
+        let mut runs = self.previous_run().into_iter().chain([self.last_run()]);
+        let is_known = runs.any(|run| run.owner == lease.grant.owner.as_str());
+        lease.state.is_live() && lease.held >= PROVEN && !is_known
+    }
+
     /// Returns whether the record has the wrong end for a block. Earlier versions do not update it.
     pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
         let noted = self.block_end().unwrap_or_default().since(self.now);

@@ -70,7 +70,7 @@ fn with_note(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
     match who.and_then(|who| who.note.as_deref()) {
         Some(note) => {
             let note = NextStep::Sentence(plain(note));
-            diagnosis.and(FollowUp::new("its note", "the run's note", note))
+            diagnosis.and(FollowUp::new("run note", "the run's note", note))
         }
         None => diagnosis,
     }
@@ -365,19 +365,16 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
 
     let host = &last_run.claimant.host;
     let headline = format!("since {since}, {stopped}{failed}, last on {host}");
-    let diagnosis = match last_run.revoker() {
-        Some(operator) => {
-            let step = format!("ask {operator}, who stopped the last run with force-release");
-            let resolve = NextStep::Command(suggestions::resolve(facts));
-            let dismiss = FollowUp::new("dismiss", "if it need not run again", resolve);
-            Diagnosis::new(DiagnosisKind::Failing, &headline, &step).and(dismiss)
-        }
-        None => {
-            let step = "if nobody has meant to stop it, check whether its caller times it out";
-            Diagnosis::new(DiagnosisKind::Failing, &headline, step)
-        }
+    let step = match last_run.revoker() {
+        Some(operator) => format!("ask {operator}, who stopped the last run with force-release"),
+        None => "if nobody meant to stop it, check whether its caller times it out".to_owned(),
     };
-    diagnosis.warning_if(true)
+
+    let resolve = NextStep::Command(suggestions::resolve(facts));
+    let dismiss = FollowUp::new("dismiss", "if it need not run again", resolve);
+    Diagnosis::new(DiagnosisKind::Failing, &headline, &step)
+        .and(dismiss)
+        .warning_if(true)
 }
 
 /// Returns whether a failed run still needs attention.

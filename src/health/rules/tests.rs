@@ -288,10 +288,10 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: web-2 is running it now
         stopped 2h, stopped 1h
             FAILING: since <2h>, 2 runs were stopped before their end, last on web-2
-            if nobody has meant to stop it, check whether its caller times it out
+            if nobody meant to stop it, check whether its caller times it out (if it need not run again: dblock resolve k --reason TEXT)
         failed 2h, stopped 1h
             FAILING: since <2h>, 1 run was stopped before its end, and 1 failed, last on web-2
-            if nobody has meant to stop it, check whether its caller times it out
+            if nobody meant to stop it, check whether its caller times it out (if it need not run again: dblock resolve k --reason TEXT)
         cron, ok 29h, stopped 5h
             FAILING: the last run was interrupted at <5h> on web-2 (exit 3)
             cd /srv && dblock run --key k --every 'CRON_TZ=UTC 0 2 * * *' --trigger manual -- ./job.sh (as deploy on web-2; first export any variables that the job needs)
