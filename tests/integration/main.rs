@@ -92,6 +92,7 @@ mod job {
     mod capture;
     mod endings;
     mod guard;
+    mod last_killer;
     mod nesting;
     mod slow_listing;
     mod stopping;

@@ -217,13 +217,9 @@ fn the_spare_kills_the_group(host: &Host) {
 fn dblock_kills_the_group_in_place_of_both_guards(host: &Host) {
     let running = host.start("--ttl 10m", STUBBORN);
     let guard = guard_of_started_job(host, &running);
-    let own = host.processes.own().into_iter().map(|it| it.process);
-    let spare = Vec::from_iter(own.filter(|it| ![guard, running.process()].contains(it)))[0];
+    let spare = host.processes.spare(running.pid());
     host.listings.stall();
-    spare.signal(SIGKILL);
-    wait::until("the spare to die", || {
-        wait::check(!spare.is_alive(), String::new())
-    });
+    spare.kill();
     guard.signal(SIGKILL);
     host.assert_killed_without_a_listing();
     running.wait().code(76);

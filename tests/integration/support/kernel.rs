@@ -1,5 +1,5 @@
-//! Imitations of a kernel that is slow to list processes, has no `children` files, or refuses a
-//! system call. They are in C, because Rust needs a C compiler anyway.
+//! Imitations of a kernel that is slow to list processes, has no `children` files, refuses a
+//! system call, or does not run a process. They are in C, because Rust needs a C compiler anyway.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,6 +8,9 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use super::dblock::Dblock;
+use super::process::Process;
+use super::running::Running;
+use super::skip::skipped;
 use super::{cleanup, wait};
 
 /// A library for `LD_PRELOAD`. Each listing of processes opens a folder in `/proc`.
@@ -76,6 +79,33 @@ int main(int count, char **words) {
         return 125;
     execvp(words[4], words + 4);
     return 127;
+}
+"#;
+
+/// `freeze PID` stops every thread of a process as a debugger does, so that SIGCONT has no effect.
+/// It prints `frozen` or `denied`, and ends when the process does.
+const FREEZE: &str = r#"
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int main(int count, char **words) {
+    char tasks[64];
+    snprintf(tasks, sizeof tasks, "/proc/%s/task", words[1]);
+    DIR *folder = opendir(tasks);
+    alarm(120);
+    for (struct dirent *task; folder && (task = readdir(folder));) {
+        pid_t thread = atoi(task->d_name);
+        if (!thread) continue;
+        if (ptrace(PTRACE_SEIZE, thread, 0, 0)) return puts("denied") < 0;
+        if (ptrace(PTRACE_INTERRUPT, thread, 0, 0) || waitpid(thread, 0, __WALL) < 0) return 1;
+    }
+    puts("frozen");
+    fflush(stdout);
+    while (waitpid(-1, 0, __WALL) > 0) {}
 }
 "#;
 
@@ -155,4 +185,18 @@ pub(crate) fn refusing(folder: &Path, call: i64, argument: u8, bits: i32) -> Str
         compile(REFUSE, &[], &program);
     }
     format!("'{}' {call} {argument} {bits}", program.display())
+}
+
+/// Freezes a process until the returned debugger, which is compiled into `program`, is dropped.
+/// Reports the test as skipped if ptrace(2) is denied.
+pub(crate) fn freeze(process: Process, program: &Path) -> Option<Running> {
+    compile(FREEZE, &[], program);
+    let debugger = Dblock::program(program).arg(process.pid().to_string());
+    let mut debugger = debugger.start();
+
+    if debugger.lines(1) == ["denied"] {
+        skipped("ptrace is denied");
+        return None;
+    }
+    Some(debugger)
 }

@@ -87,6 +87,15 @@ impl Process {
         kill(Pid::from_raw(self.pid), signal).expect("the process can be signalled");
     }
 
+    /// Kills the process alone, and waits until it is dead.
+    #[track_caller]
+    pub(crate) fn kill(self) {
+        self.signal(Signal::SIGKILL);
+        wait::until("the process to die", || {
+            wait::check(!self.is_alive(), format!("{self:?} is alive"))
+        });
+    }
+
     /// Kills the process and its group, if it still exists. This is the cleanup after a failed
     /// test, so errors are ignored.
     pub(crate) fn destroy(self) {

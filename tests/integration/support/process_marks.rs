@@ -163,6 +163,17 @@ impl MarkedProcesses {
         })
     }
 
+    /// Waits for the spare of the dblock with this pid.
+    #[track_caller]
+    pub(crate) fn spare(&self, dblock: u32) -> Process {
+        let dblock = i32::try_from(dblock).expect("a pid fits");
+        wait::until("the spare", || {
+            let own = self.own();
+            let spare = own.iter().find(|one| one.parent == dblock);
+            spare.map(|one| one.process).ok_or(format!("{own:?}"))
+        })
+    }
+
     /// Waits until no process of the job is alive. A job that takes longer than `limit` is slow, and
     /// the test may be retried. One that survives is a violation.
     #[track_caller]

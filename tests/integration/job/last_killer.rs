@@ -1,0 +1,114 @@
+//! dblock, the spare and the guard can each kill the job. They usually do so together, which hides a
+//! mistake in any one of them. Here only one is able to.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
+
+use crate::support::jobs::{CHAIN, HOPPER, perl, quoted};
+use crate::support::kernel::freeze;
+use crate::support::process::Process;
+use crate::support::process_marks::MarkedProcesses;
+use crate::support::running::Running;
+use crate::support::store::TestStore;
+use crate::support::wait;
+
+/// A run whose job keeps forking into new sessions. A long chain of processes makes a listing slow
+/// enough for the forking ones to escape any single round of kills.
+struct ForkingJob {
+    running: Running,
+    guard: Process,
+    spare: Process,
+    /// Every process of the job shares a lock on this file. Unlike a listing, it misses none of them.
+    held: PathBuf,
+    processes: MarkedProcesses,
+    store: TestStore<'static>,
+}
+
+impl ForkingJob {
+    fn start(ttl: &str) -> Self {
+        let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
+        let (held, ready) = (store.file("held"), store.file("ready"));
+        let text = |path: &PathBuf| path.to_str().expect("the path is UTF-8").to_owned();
+        let (hopper, chain) = (perl(HOPPER, &[]), perl(CHAIN, &["100", &text(&ready)]));
+        let job = format!(
+            "exec 9>{}; flock 9; trap '' TERM; {hopper} & {hopper} & {hopper} & exec {chain}",
+            quoted(&text(&held))
+        );
+
+        let run = processes.mark(store.run("k")).args(["--ttl", ttl]);
+        let running = run.job(&job).start();
+        wait::until("the chain to be complete", || {
+            wait::check(ready.exists(), running.facts())
+        });
+
+        Self {
+            guard: processes.guard(running.pid()),
+            spare: processes.spare(running.pid()),
+            running,
+            held,
+            processes,
+            store,
+        }
+    }
+
+    #[track_caller]
+    fn assert_dies_within(&self, limit: Duration) {
+        let held = File::open(&self.held).expect("the job has created it");
+        wait::promised_within(limit, "the job to die", || {
+            let is_free = held.try_lock().is_ok();
+            wait::check(is_free, format!("{:?}", self.processes.job()))
+        });
+    }
+}
+
+#[test]
+fn timing_the_guard_kills_a_job_that_keeps_forking() {
+    let job = ForkingJob::start("10m");
+    job.spare.kill();
+    job.running.process().kill();
+
+    job.assert_dies_within(wait::LIMIT);
+    job.running.wait().signal(SIGKILL);
+}
+
+#[test]
+fn timing_the_spare_kills_a_job_that_keeps_forking() {
+    let job = ForkingJob::start("10m");
+    job.running.signal(SIGSTOP);
+    job.running.process().wait_until_stopped();
+    job.guard.kill();
+
+    job.assert_dies_within(wait::LIMIT);
+    job.running.signal(SIGCONT);
+    job.running.wait().code(76);
+}
+
+#[test]
+fn timing_dblock_kills_a_job_that_keeps_forking() {
+    let job = ForkingJob::start("10m");
+    job.spare.kill();
+    job.guard.kill();
+
+    job.assert_dies_within(wait::LIMIT);
+    job.running.wait().code(76);
+    job.store.assert_free("k");
+}
+
+/// SIGSTOP would not do, because the spare continues a stopped guard.
+#[test]
+fn timing_dblock_kills_the_job_of_a_guard_that_a_debugger_has_frozen() {
+    let job = ForkingJob::start("8s");
+    let Some(_debugger) = freeze(job.guard, &job.store.file("freeze")) else {
+        return;
+    };
+
+    job.store.wait_for_renewal("k");
+    let left = u64::try_from(job.store.left_ms("k")).expect("the lease is alive");
+    job.store.delete("k");
+
+    job.assert_dies_within(Duration::from_millis(left));
+    job.running.wait().code(76);
+}
