@@ -13,32 +13,29 @@
 //! It cannot wake a disconnected waiter. Another waiter on the same host does that when it leaves.
 
 mod statements;
+#[cfg(test)]
+mod tests;
+mod view;
 
 use std::time::Duration;
 
-use self::statements::{KeyAndQueue, Listed, Target};
+use self::statements::Target;
+use self::view::Circumstances;
 use super::client::{CONNECTIONS, ReconnectingClient};
 use super::session::Lacks;
 use super::sql::{SQL, assertion};
-use crate::lock::{Holder, Kind, Owner, Request, Waiter};
-use crate::store::queue::{
-    FRONT, LookPlan, POLL, POLL_OUTSIDE_QUEUE, Pace, Queue, QueueView, SHORT_SLEEP, WaiterAhead,
-    Wake, poll_by_place,
-};
+use crate::lock::{Kind, Owner, Request, Waiter};
+use crate::store::queue::{LookPlan, Queue, QueueView, SHORT_SLEEP};
 use crate::store::sql::{Exchange, Handle, LockTable, Packet, Result, SqlClient};
-use crate::store::{Place, StoreError, net};
+use crate::store::{StoreError, net};
 use crate::system::wake_socket::WakeSocket;
 
 pub(super) use statements::{pass_queue_lock, take_queue_lock};
 
 /// After this many failed sleeps in a row, a waiter only polls. A proxy may not allow them.
 const TRIES: u32 = 3;
-/// Largest number of a key's waiters that keep a connection.
-const CONNECTED: u64 = 64;
 /// How many waiters each one wakes: several, so that the chain survives those that give up.
 const WOKEN: usize = 3;
-/// The longest pause of the first waiter for one of several slots, whose holders wake nobody.
-const POLL_FOR_SLOTS: Duration = Duration::from_millis(70);
 
 /// A client's state in the queue for its key.
 #[derive(Debug)]
@@ -75,7 +72,7 @@ struct Position {
     was_far: bool,
     /// The key's holder, and how many had arrived earlier.
     last_seen: Option<(Owner, usize)>,
-    /// See [`MysqlQueue::follows_server`].
+    /// Whether the key has passed this waiter by while it was next: see `follows_server`.
     was_bypassed: bool,
     /// The waiters near the front that may be pausing without a connection.
     disconnected: Vec<String>,
@@ -240,7 +237,15 @@ impl MysqlQueue {
                 let count = answer.cell(1).unwrap_or(0);
                 self.position.is_server_crowded = !net::has_room(count, found.connections);
             }
-            return Ok(self.view(client, waiter, found, parts));
+
+            let circumstances = Circumstances {
+                is_ordered: self.is_ordered,
+                can_sleep: self.can_sleep(client),
+                has_queue_lock: client.has_queue_lock(),
+                reads_queue: parts.reads_queue,
+                slots: self.shared.terms.slots,
+            };
+            return Ok(self.position.view(&waiter.id, found, circumstances));
         }
     }
 
@@ -357,132 +362,4 @@ impl MysqlQueue {
         }
         Some(parts)
     }
-
-    /// Works out the waiter's view, and what it sleeps on next.
-    fn view(
-        &mut self,
-        client: &ReconnectingClient,
-        waiter: &Waiter,
-        found: KeyAndQueue,
-        parts: Parts,
-    ) -> QueueView {
-        let all = &found.waiters;
-        let index = all.iter().position(|other| other.id == waiter.id);
-        let earlier = &all[..index.unwrap_or(all.len())];
-        let is_far = self.note_distance(&found, earlier.len());
-        let sleeps = self.can_sleep(client) && !is_far;
-        let has_lock = index.is_some_and(|index| all[index].has_lock);
-
-        // Older versions have no lock of their own, and neither has a waiter without a connection.
-        let expects_locks = has_lock && !self.position.was_far;
-        let is_gone =
-            |other: &Listed| expects_locks && !other.has_lock && !other.id.predates_ordered_queue();
-        let gone = earlier.iter().filter(|other| is_gone(other)).count();
-        let place = Place {
-            ahead: (earlier.len() - gone) as u64,
-            waiting: (all.len() - gone) as u64,
-        };
-
-        let follows_server = sleeps && self.follows_server(client, &found.rows, earlier);
-        let (target, pace) = if follows_server {
-            (Target::QueueLock, Pace::Back)
-        } else {
-            choose_target(earlier, place)
-        };
-        let is_first = target == Target::QueueLock;
-        self.position.target = target;
-
-        let wake = if is_far {
-            Wake::Polls(poll_by_place(place.ahead))
-        } else if !self.is_ordered || !(sleeps || parts.reads_queue) {
-            Wake::Polls(POLL_OUTSIDE_QUEUE)
-        } else if sleeps && !(is_first && client.has_queue_lock()) {
-            // MySQL rounds a timeout to whole seconds.
-            let shortest = Duration::from_secs(1);
-            Wake::ByServer { shortest }
-        } else if !is_first {
-            Wake::Polls(poll_by_place(place.ahead))
-        } else if self.shared.terms.slots > 1 {
-            Wake::Polls(POLL_FOR_SLOTS)
-        } else {
-            Wake::Polls(POLL)
-        };
-
-        let mut ahead = Vec::new();
-        if self.is_ordered && !follows_server {
-            ahead.extend(earlier.iter().map(|other| WaiterAhead {
-                id: other.id.clone(),
-                version: other.seen,
-                waiting: other.waiting,
-                is_disconnected: is_gone(other),
-            }));
-        }
-
-        QueueView {
-            place: parts.reads_queue.then_some(place),
-            ahead,
-            needs_renewal: parts.reads_queue && (index.is_none() || (sleeps && !has_lock)),
-            pace: if sleeps { pace } else { Pace::Back },
-            wake,
-            is_far,
-            rows: found.rows,
-        }
-    }
-
-    /// Returns whether the waiter has to go by the server's own queue for the queue lock, where each
-    /// timeout costs the place. Older versions and accounts without the table of waiters do, and
-    /// would pass the key among themselves for as long as more of them arrive.
-    fn follows_server(
-        &mut self,
-        client: &ReconnectingClient,
-        rows: &[Holder],
-        earlier: &[Listed],
-    ) -> bool {
-        let position = &mut self.position;
-        let is_next = !earlier.iter().any(|other| other.has_lock);
-
-        if let Some(holder) = rows.iter().find(|row| row.is_running() && row.slots == 1) {
-            let holder = &holder.grant.owner;
-            let before = position.last_seen.replace((holder.clone(), earlier.len()));
-            let was_overtaken =
-                before.is_some_and(|(owner, ahead)| owner != *holder && ahead == earlier.len());
-            position.was_bypassed |= is_next && was_overtaken && !client.has_queue_lock();
-        }
-        position.is_unlisted || (position.was_bypassed && is_next)
-    }
-
-    /// Returns whether the waiter should not keep a connection, because so many are ahead or the
-    /// server has no room. On a small server, half of the connections are left to other clients.
-    fn note_distance(&mut self, found: &KeyAndQueue, earlier: usize) -> bool {
-        let connected = (found.connections / 2).clamp(2, CONNECTED) as usize;
-        let position = &mut self.position;
-        position.disconnected = found
-            .waiters
-            .iter()
-            .take(connected)
-            .filter(|other| !other.has_lock)
-            .map(|other| other.id.to_string())
-            .collect();
-
-        position.is_far_back = earlier >= connected;
-        let is_far = position.is_far_back || position.is_server_crowded;
-        position.was_far |= is_far;
-        is_far
-    }
-}
-
-/// Returns what a waiter sleeps on, and how long, given the waiters that have arrived before it.
-fn choose_target(earlier: &[Listed], place: Place) -> (Target, Pace) {
-    let connected: Vec<_> = earlier.iter().filter(|other| other.has_lock).collect();
-    if let Some(behind_front) = connected.len().checked_sub(FRONT) {
-        let further_ahead = connected[behind_front / 3];
-        return (Target::Waiter(further_ahead.id.clone()), Pace::Back);
-    }
-
-    let target = match connected.last() {
-        Some(next) => Target::Waiter(next.id.clone()),
-        None if place.ahead > 0 => Target::NextRelease,
-        None => Target::QueueLock,
-    };
-    (target, Pace::Front)
 }
