@@ -67,7 +67,7 @@ fn waiter(key: &str) -> Waiter {
 /// Returns the judged overview of keys, each with its scenario: events such as `ok 5h`, the oldest
 /// first. Runs take 50 minutes, and a `long` one five times that. A signal ends one that is `stopped`
 /// with a failure, and one that is `restarted` with 0. A `frozen` one began before all others.
-/// `daily` and `cron` give the later ones a schedule, `unnoted`
+/// `daily`, `every`, `cron` and `monthly` give the later ones a schedule, `unnoted`
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
 /// `grace` and `at-most-once` are options of the later ones, and `skewed` is two starts, one by a fast clock.
 pub(crate) fn overview_of(scenarios: &[(&str, &str)]) -> Overview {
@@ -100,6 +100,8 @@ fn add_scenario(overview: &mut Overview, name: &str, scenario: &str) {
         match event {
             "daily" => every = Some(Every::Interval(seconds(86_400))),
             "cron" => every = "CRON_TZ=UTC 0 2 * * *".parse().ok().map(Every::Calendar),
+            "every" => every = Some(Every::Interval(age)),
+            "monthly" => every = "CRON_TZ=UTC 0 2 1 * *".parse().ok().map(Every::Calendar),
             "unnoted" => every = None,
             "grace" => grace = Some(age),
             "at-most-once" => at_most_once = true,
@@ -239,6 +241,39 @@ fn diagnosis_of(scenario: &str) -> Option<Diagnosis> {
         .diagnoses
         .into_values()
         .next()
+}
+
+/// A monthly job runs again only a month after its miss, when a week has long passed.
+#[test]
+fn a_miss_is_shown_for_a_week_or_two_intervals_whichever_is_longer() {
+    for (scenario, is_shown) in [
+        (
+            "daily, ok 7d, ok 5d, ok 4d, ok 3d, ok 2d, ok 1d, ok 1h",
+            true,
+        ),
+        (
+            "daily, ok 9d, ok 7d, ok 6d, ok 5d, ok 4d, ok 3d, ok 2d, ok 1d, ok 1h",
+            false,
+        ),
+        ("every 7d, ok 20d, ok 6d", true),
+        ("every 7d, ok 22d, ok 8d, ok 1d", false),
+        ("every 30d, ok 61d, ok 1d", true),
+        ("every 30d, ok 89d, ok 29d", true),
+        ("every 30d, ok 91d, ok 31d, ok 1d", false),
+        // On the first of November and of January, but not of December.
+        ("monthly, ok 75d 5h, ok 14d 5h", true),
+        (
+            "monthly, ok 167d 5h, ok 106d 5h, ok 75d 5h, ok 45d 5h, ok 14d 5h",
+            false,
+        ),
+    ] {
+        let kind = diagnosis_of(scenario).map(|diagnosis| diagnosis.kind);
+        assert_eq!(
+            kind,
+            is_shown.then_some(DiagnosisKind::Missed),
+            "{scenario}"
+        );
+    }
 }
 
 #[test]
