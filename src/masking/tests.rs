@@ -105,6 +105,47 @@ fn secrets_in_urls_forms_and_more_programs_are_masked() {
 }
 
 #[test]
+fn a_password_may_contain_the_separator_that_comes_before_it() {
+    for form in [
+        "curl|-u|bob:{}|h",
+        "curl|-sSubob:{}|h",
+        "curl|--user|bob:{}|h",
+        "curl|--user=bob:{}|h",
+        "curl|--proxy-user|bob:{}|h",
+        "lftp|-u|bob,{}|h",
+        "smbclient|-U|bob%{}|h",
+        "sqlplus|bob/{}",
+        "openssl|enc|-pass|pass:{}",
+        "a|--password={}",
+        "env|PGPASSWORD={}|a",
+        "a|-H|Authorization: {}",
+    ] {
+        let stored = form.replace("{}", "***");
+        for separator in [':', ',', '%', '/', '='] {
+            for password in [
+                format!("Hunter2{separator}x"),
+                format!("Hunter2{separator}"),
+            ] {
+                let command = form.replace("{}", &password);
+                assert_eq!(
+                    masked(&Vec::from_iter(command.split('|'))),
+                    stored,
+                    "{command}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_password_in_a_url_may_contain_colons_and_at_signs() {
+    for password in ["Hunter2:x", "Hunter2:", "x@Hunter2", "Hunter2:x@Hunter2:x"] {
+        let url = format!("mysql://bob:{password}@h:3306/d");
+        assert_eq!(masked(&["a", &url]), "a|mysql://bob:***@h:3306/d", "{url}");
+    }
+}
+
+#[test]
 fn what_an_earlier_version_stored_is_masked_when_shown() {
     let quoted = |words: &str| Vec::from_iter(words.split('|').map(shell::quote)).join(" ");
     for (command, masked) in NEWER_FORMS {
