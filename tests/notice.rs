@@ -6,6 +6,6 @@
 )]
 fn main() {
     eprintln!(
-        "\nnote: 'cargo test' runs only the tests that need no servers. For the rest, run tests/run.\n"
+        "\nnote: 'cargo test' runs only the quick unit tests. For the rest, run tests/run.\n"
     );
 }

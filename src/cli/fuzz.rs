@@ -11,6 +11,7 @@ use crate::system::moment::HostTime;
 const NOW: i64 = 1_800_000_000_000;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn durations() {
     let samples = ["10s", "1m 30s", "1.5h", "90", "2mo", "1s 500ms 500ms"];
     fuzz::text(5000, &samples, "ns|ms|d|w|y|M|:|,|forever", |text| {
@@ -25,6 +26,7 @@ fn durations() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn dates() {
     let samples = [
         "7d",
@@ -46,6 +48,7 @@ fn dates() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn schedules() {
     let samples = [
         "1h",
@@ -75,6 +78,7 @@ fn schedules() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn the_longest_duration_does_not_overflow() {
     assert!(duration("18446744073709551615s 500ms 500ms").is_err());
     assert!(duration("307445734561825860m 15s 1000ms").is_err());

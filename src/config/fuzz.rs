@@ -8,6 +8,7 @@ use crate::store::Passwords;
 use crate::system::files::as_text;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 #[cfg(feature = "default")]
 fn urls() {
     use crate::store::{Address, Field};
@@ -38,6 +39,7 @@ fn urls() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn option_files() {
     let folder = tempfile::tempdir().expect("a folder");
     let samples = [
@@ -64,6 +66,7 @@ fn option_files() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn password_files() {
     let samples = ["# a\nb:1:d:u:no\r\n\\:\\:1:1:d:u:p\\:\\\\\n", "*:*:*:*:p:q"];
     fuzz::text(4000, &samples, ":|*|#|\\:", |text| {
@@ -79,6 +82,7 @@ fn password_files() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn circular_includes_end() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     let include = format!("!include {}\n", file.path().display());
@@ -87,6 +91,7 @@ fn circular_includes_end() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn text_files() {
     let samples: [&[u8]; 3] = [
         b"\xef\xbb\xbfa=1\r\n",

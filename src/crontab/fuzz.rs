@@ -5,6 +5,7 @@ use super::{Answers, ConvertOptions, Mode, Table, advice, check, propose, review
 use crate::fuzz;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn crontabs() {
     let samples = [
         "SHELL=/bin/bash\n# nightly\n0 2 * * 1-5\tdump | gzip >\"a $(date +\\%F)\" # why\n",

@@ -507,6 +507,7 @@ fn job_ids_do_not_depend_on_the_newer_rules() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn masking_takes_time_in_proportion_to_the_command() {
     crate::fuzz::proportion::assert_for_all_shapes(|text| {
         let words = Vec::from_iter(text.split(' ').map(str::to_owned));

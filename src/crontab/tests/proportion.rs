@@ -5,6 +5,7 @@ use crate::crontab::{Table, advice, changed_lines, check, propose, review};
 use crate::fuzz::proportion::assert_for_all_shapes;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_crontab_takes_time_in_proportion_to_its_commands() {
     assert_for_all_shapes(|command| {
         let text = format!("0 3 * * * {command}\n");

@@ -52,6 +52,7 @@ fn failures(pause: i64) -> Vec<(i64, Event)> {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_week_of_flapping_is_one_incident_with_daily_reminders() {
     for pause in [30 * MINUTE, HOUR, 75 * MINUTE] {
         let count = messages(job("*/15 * * * *", 15 * MINUTE), failures(pause));
@@ -63,6 +64,7 @@ fn a_week_of_flapping_is_one_incident_with_daily_reminders() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_daily_failure_within_a_long_grace_is_never_reported() {
     let tolerant = Job {
         grace: Some(HOUR),
@@ -72,6 +74,7 @@ fn a_daily_failure_within_a_long_grace_is_never_reported() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn days_of_maintenance_are_two_messages() {
     let block = Event::Block {
         job: Some(0),
@@ -83,6 +86,7 @@ fn days_of_maintenance_are_two_messages() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_failing_job_that_is_retired_is_two_messages() {
     let length = 3 * HOUR;
     let events = vec![
@@ -94,6 +98,7 @@ fn a_failing_job_that_is_retired_is_two_messages() {
 
 /// The end of the run brings the schedule back, so `retire` advises to do it again.
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_job_that_is_retired_during_a_run_and_again_after_it_is_never_reported() {
     let retire_after = |length| (MONDAY + length, Event::Retire { job: 0 });
     let hourly = || job("0 * * * *", HOUR);

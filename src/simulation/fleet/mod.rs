@@ -45,6 +45,7 @@ const SAMPLE: u64 = 160;
 const SEEDS_PER_STORY: u64 = 8;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn fleets_keep_the_six_rules() {
     let (first, count) = (setting("SEED", 0), setting("FLEETS", SAMPLE));
     let mut tally = Tally::default();
@@ -65,6 +66,7 @@ fn fleets_keep_the_six_rules() {
 
 /// These are too rare for the sample. They mean other fleets once `swarm.rs` draws differently.
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
     for seed in [
         459,
@@ -115,6 +117,7 @@ fn fleets_that_have_shown_a_fault_keep_the_six_rules() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
     let (first, count) = (
         setting("SEED", 0),
@@ -140,6 +143,7 @@ fn crontabs_with_quirks_and_mistakes_keep_the_six_rules() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn stories_that_have_shown_a_fault_keep_the_six_rules() {
     for story in [
         40_000_069,

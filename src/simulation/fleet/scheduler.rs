@@ -86,6 +86,7 @@ fn matches(field: &str, lowest: i8, value: i8) -> bool {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn dialects_differ_in_the_day_fields() {
     // 1 January 1970 was a Thursday.
     let days = |fields, dialect| {

@@ -13,6 +13,7 @@ use crate::store::kv::Snapshot;
 use crate::system::clock;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn answers() {
     let (key, value) = (encoded("dblock/k\0slot:0"), encoded("1 2 3 {}"));
     let body = format!(r#"{{"key":"{key}","value":"{value}","mod_revision":"4","lease":"5"}}"#);

@@ -9,6 +9,7 @@ use crate::schedule::ScheduleState;
 
 /// An input is a cell's name, the moments when it was made and renewed, and its text.
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn records() {
     let samples = [
         r#"slot:0 1 2 {"owner":"a","phase":"held","kind":"run","slots":1,"host":"h","pid":7,
@@ -24,6 +25,7 @@ fn records() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn extreme_numbers_do_not_overflow() {
     for text in [
         r#"slot:65535 -9223372036854775808 2 {"host":"h","phase":"blocked","lasts":9}"#,

@@ -86,6 +86,7 @@ fn parsec(cost: char) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn sessions() {
     let samples = [
         session(b"\x02"),
@@ -104,6 +105,7 @@ fn sessions() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_login_that_would_take_minutes_is_refused() {
     assert!(!player("disabled")(&parsec('\x0c')));
     for key in [key(4000, 3), key(256, 256)] {
@@ -112,6 +114,7 @@ fn a_login_that_would_take_minutes_is_refused() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_challenge_of_128_bytes_is_refused() {
     let mut script = session(b"\x02");
     assert_eq!(std::mem::replace(&mut script[28], 128), 21);
@@ -119,6 +122,7 @@ fn a_challenge_of_128_bytes_is_refused() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn a_version_may_have_any_digits() {
     let greeting = ["\0\x0a1٣.4.2-MariaDB".as_bytes(), &GREETING[7..]].concat();
     assert!(!player("verify-password")(&greeting));
@@ -156,6 +160,7 @@ fn pem(der: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn public_keys() {
     fuzz::bytes(1000, &[key(47, 1), key(128, 3)], "0|\x02|\x03", |der| {
         let key = public_key::parse(&pem(der));

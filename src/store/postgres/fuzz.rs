@@ -70,6 +70,7 @@ fn player() -> impl Fn(&[u8]) -> Exchange {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn sessions() {
     let samples = [
         ["", WELCOME, SETTINGS, COMMITTED].concat(),
@@ -100,6 +101,7 @@ fn sessions() {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn only_an_error_before_the_commit_proves_a_rollback() {
     let play = player();
     for (end, is_unknown) in [

@@ -4,6 +4,7 @@ use super::server::cell;
 use crate::fuzz;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn answers() {
     let samples = [
         "*2\r\n$6\r\nslot:0\r\n$10\r\n1 2 3 4 {}\r\n",

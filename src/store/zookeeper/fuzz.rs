@@ -10,6 +10,7 @@ fn sized(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn packets() {
     let (head, stat) = (&[0; 16][..], &[1; 68][..]);
     let failed = b"\xff\xff\xff\xff\0\0\0\0\0";
