@@ -2,6 +2,7 @@
 
 mod advice;
 mod replicas;
+mod scripts;
 mod sentinel;
 
 use std::path::Path;
