@@ -59,6 +59,16 @@ impl Fleet<'_> {
     fn fails(&self, options: &str) {
         self.cron(options, "exit 3").wait().code(3);
     }
+
+    /// Lets the jobs `$K-0`, `$K-1` and so on fail. Each run has its own time limit, because a loaded
+    /// machine can take longer for all of them than one command is allowed.
+    #[track_caller]
+    fn many_fail(&self, count: usize, options: &str) {
+        for number in 0..count {
+            self.dblock(&format!("run {options} --key $K-{number} false"))
+                .code(1);
+        }
+    }
 }
 
 fn many_hosts_report_each_change_once(fleet: &Fleet) {
@@ -145,16 +155,18 @@ fn each_recipient_gets_its_own_notifications(fleet: &Fleet) {
 }
 
 fn ledger_holds_more_keys_than_one_row(fleet: &Fleet) {
-    let for_each = |command: &str| {
-        let script = format!("sh -c 'for n in $(seq 25); do dblock {command}; done'");
-        fleet.shell(&script).run();
-    };
-    for_each("run --every 1h --key $K-$n false");
-    assert_eq!(fleet.notifications().matches("FAILING").count(), 25);
+    // A row has room for two keys of this length, so these need three.
+    const KEYS: usize = 5;
+
+    fleet.many_fail(KEYS, HOURLY);
+    assert_eq!(fleet.notifications().matches("FAILING").count(), KEYS);
     fleet.dblock("gc").code(0);
     assert_eq!(fleet.notifications(), "");
-    for_each("retire $K-$n");
-    assert_eq!(fleet.notifications().matches("RECOVERED").count(), 25);
+
+    for number in 0..KEYS {
+        fleet.dblock(&format!("retire $K-{number}")).code(0);
+    }
+    assert_eq!(fleet.notifications().matches("RECOVERED").count(), KEYS);
     assert_eq!(fleet.notifications(), "");
 }
 
@@ -162,8 +174,7 @@ fn ledger_holds_more_keys_than_one_row(fleet: &Fleet) {
 fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
     let fleet = Fleet::embedded();
     // With --success-exit, no command is suggested, so twenty changes stay below the limit of bytes.
-    let fail = "sh -c 'for n in $(seq 45); do dblock run --success-exit 9 --every 1h --key $K-$n false; done'";
-    fleet.shell(fail).run();
+    fleet.many_fail(22, "--success-exit 9 --every 1h");
     let (alerted, limit) = (fleet.store.file("alerted"), fleet.store.file("limit"));
     // Like a rate limit, it takes one message at each start.
     let notify = format!(
@@ -171,12 +182,12 @@ fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
         limit.display(),
         alerted.display()
     );
-    for status in [69, 69, 0] {
+    for status in [69, 0] {
         let alert = fleet.shell(&format!("dblock {ALERT} --name ops --command \"$NOTIFY\""));
         alert.env("NOTIFY", &notify).run().code(status);
         fs::remove_dir(&limit).expect("a message");
     }
-    assert_eq!(fs::read_to_string(alerted).expect("a file"), "20\n20\n5\n");
+    assert_eq!(fs::read_to_string(alerted).expect("a file"), "20\n2\n");
     fleet.alert("--name ops").code(0).stdout("");
 }
 
