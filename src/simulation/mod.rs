@@ -36,42 +36,50 @@ use dice::Dice;
 use world::World;
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn runs_exclude_each_other_whatever_fails() {
     try_seeds(scenario::contention, 6000);
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn readers_and_writers_exclude_each_other_whatever_fails() {
     try_seeds(scenario::readers_and_writers, 4000);
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn runs_exclude_each_other_whatever_the_queue_says() {
     try_seeds(scenario::with_a_queue, 2000);
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn later_readers_do_not_starve_a_writer() {
     try_seeds(scenario::relay_of_readers, 30);
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn an_old_build_never_follows_a_newer_one() {
     try_seeds(scenario::builds, 1000);
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn a_recorded_success_is_not_repeated_whatever_fails() {
     try_seeds(scenario::stormy_schedule, 2000);
 }
 
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn an_outage_or_a_dead_host_costs_no_due_time() {
     try_seeds(scenario::ordinary_schedule, 2000);
 }
 
 /// Visits every state that two hosts can reach with a given number of faults.
 #[test]
+#[ignore = "too slow for a plain cargo test: run tests/run"]
 fn an_exhaustive_search_finds_nothing() {
     let faults = setting("FAULTS", 1);
     let mut open = vec![scenario::pair(Dice::scripted(Vec::new(), faults))];
