@@ -4,6 +4,7 @@ use super::LeaseFacts;
 use crate::fuzz;
 
 #[test]
+#[ignore = "not quick: see tests/levels"]
 fn records() {
     let sample = "dblock-lease 1\nkey a b\nslot 2\nslots 3\n\
                   owner 01234567-89ab-4def-8123-456789abcdef\ntoken 7\nttl_ms 30000\nstate held\n\

@@ -221,6 +221,7 @@ proptest! {
     })]
 
     #[test]
+    #[ignore = "not quick: see tests/levels"]
     fn whatever_the_records_of_the_advice_hold_the_same_starts_run_the_job(
         mut steps in vec(step(), 1..25),
         line in 0..LINES.len(),
@@ -234,6 +235,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "not quick: see tests/levels"]
     fn that_holds_for_wrong_clocks_and_several_lines_until_the_journal_is_full(
         steps in vec(step(), 1..25),
     ) {
