@@ -362,6 +362,18 @@ fn a_service_that_crashes_at_each_start_is_one_incident() {
 }
 
 #[test]
+fn the_page_describes_the_last_run_that_has_ended() {
+    let mut fleet = Fleet::running(2 * MINUTE);
+    fleet.stop(0, "exit 0");
+    fleet.assert_pages_after(5 * MINUTE, "DOWN");
+    fleet.assert_says(&["last ran on web-1, until"]);
+
+    fleet.start(0, "web-2");
+    fleet.stop(0, "exit 3");
+    fleet.assert_says(&["last ran on web-2 at", "for less than a minute (exit 3)"]);
+}
+
+#[test]
 fn a_child_that_keeps_the_lease_does_not_keep_the_service_up() {
     let mut fleet = Fleet::running(2 * MINUTE);
     fleet.exit(0, "SIGKILL");

@@ -193,8 +193,23 @@ mod tests {
     }
 
     #[test]
+    fn the_default_grace_period_is_at_most_ten_seconds() {
+        let line = Timeline::usual(ttl(Duration::from_secs(3600)));
+        assert_eq!(line.grace(), Duration::from_secs(10));
+    }
+
+    #[test]
+    fn leases_that_began_together_are_renewed_apart() {
+        let line = Timeline::usual(ttl(Duration::from_secs(30)));
+        let sent = Tick::from_boot(Duration::from_micros(100_000_500));
+        assert_eq!(line.renew_at(sent) - sent, Duration::from_millis(9500));
+    }
+
+    #[test]
     fn rejects_a_long_grace_period_with_the_numbers() {
         let refused = Timeline::new(ttl(Duration::from_secs(10)), Some(Duration::from_secs(5)));
+        let most = refused.as_ref().map_err(GraceError::most);
+        assert_eq!(most, Err(Duration::from_millis(4500)));
         assert_eq!(
             refused.map_err(|e| e.to_string()),
             Err(

@@ -30,6 +30,25 @@ pub(crate) struct SimulatedHost {
     pub delivered: Option<Vec<String>>,
 }
 
+impl SimulatedHost {
+    /// Returns a host for a test that only needs to set the time.
+    pub(crate) fn with_only_a_clock() -> Self {
+        Self {
+            name: String::new(),
+            machine: String::new(),
+            now: 0,
+            clock_error: 0,
+            zone: TimeZone::UTC,
+            cron_zones: Vec::new(),
+            url: String::new(),
+            has_terminal: false,
+            files: BTreeMap::new(),
+            printed: Vec::new(),
+            delivered: None,
+        }
+    }
+}
+
 thread_local! {
     static CURRENT: RefCell<Option<Rc<RefCell<SimulatedHost>>>> = const { RefCell::new(None) };
 }

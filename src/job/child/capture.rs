@@ -99,3 +99,43 @@ fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> 
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::system::processes;
+
+    const LIMIT: Duration = Duration::from_secs(20);
+
+    fn result_of(script: &str, limit: Duration) -> Result<String, String> {
+        capture(script, &[], limit).map_err(|error| match error {
+            CaptureError::TimedOut => "too slow".to_owned(),
+            CaptureError::Failed(why) => why,
+        })
+    }
+
+    #[test]
+    fn only_a_success_with_at_most_64_kib_counts() {
+        let printing = |bytes| result_of(&format!("yes | head -c {bytes}"), LIMIT);
+        assert_eq!(printing(65_536).map(|text| text.len()), Ok(65_536));
+        assert_eq!(printing(65_537), Err("it prints more than 64 KiB".into()));
+
+        let failed = result_of("echo half; exit 3", LIMIT);
+        assert_eq!(failed, Err("exit status: 3".into()));
+    }
+
+    #[test]
+    fn a_command_that_hangs_is_killed_with_its_children() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("pid");
+        let script = format!("sleep 60 & echo $! >'{}'; wait", file.display());
+        let result = result_of(&script, Duration::from_secs(1));
+        assert_eq!(result, Err("too slow".into()));
+
+        // On a busy machine, the shell may not have got that far.
+        let pid = std::fs::read_to_string(file).unwrap_or_default();
+        if let Ok(child) = pid.trim().parse() {
+            assert!(processes::await_end(Pid::from_raw(child), LIMIT));
+        }
+    }
+}

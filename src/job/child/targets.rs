@@ -33,7 +33,7 @@ enum GroupAddress {
 }
 
 impl Targets {
-    pub(super) fn new(leader: Pid, known: Roster) -> Self {
+    pub(in crate::job) fn new(leader: Pid, known: Roster) -> Self {
         known.set_leader(leader);
         Self {
             leader,
@@ -100,7 +100,7 @@ impl Targets {
         self.is_whole.store(true, Ordering::SeqCst);
     }
 
-    pub(super) fn is_whole_tree(&self) -> bool {
+    pub(in crate::job) fn is_whole_tree(&self) -> bool {
         self.is_whole.load(Ordering::SeqCst)
     }
 

@@ -72,7 +72,10 @@ pub enum Report {
 
 #[cfg(test)]
 mod tests {
+    use std::os::fd::AsFd as _;
+
     use super::*;
+    use crate::system::clock;
     use crate::system::fork::Channel;
 
     #[test]
@@ -82,10 +85,12 @@ mod tests {
         assert!(guard.send(&Report::Gone));
         assert!(dblock.send(&Order::Name));
         drop(guard);
-        let mut received = Vec::new();
-        while let Some(report) = dblock.receive::<Report>().expect("a report or the end") {
-            received.push(report);
-        }
-        assert_eq!(received, [Report::Left, Report::Gone]);
+
+        let received = std::iter::from_fn(|| {
+            // The child of another test keeps a copy of the socket until it calls exec.
+            clock::await_readable(&[dblock.as_fd()], Duration::from_secs(20)).ok();
+            dblock.receive::<Report>().expect("a report or the end")
+        });
+        assert_eq!(Vec::from_iter(received), [Report::Left, Report::Gone]);
     }
 }

@@ -60,3 +60,37 @@ fn value<'a>(status: &'a str, name: &str) -> Option<&'a str> {
     let rest = status.lines().find_map(|line| line.strip_prefix(name))?;
     Some(rest.trim())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of_users(
+        [real_user, effective_user, saved_user]: [u32; 3],
+        capabilities: u64,
+    ) -> SignalAccess {
+        SignalAccess {
+            real_user,
+            effective_user,
+            saved_user,
+            capabilities,
+            blocked_signals: 0,
+            pending_signals: 0,
+        }
+    }
+
+    #[test]
+    fn who_may_signal_whom() {
+        let target = of_users([1, 2, 3], 0);
+        for (users, capabilities, expected) in [
+            ([1, 9, 9], 0, true),
+            ([9, 3, 9], 0, true),
+            ([2, 2, 1], 0, false),
+            ([9, 9, 9], 0b10_0000, true),
+            ([9, 9, 9], !0b10_0000, false),
+        ] {
+            let sender = of_users(users, capabilities);
+            assert_eq!(sender.may_signal(&target), expected, "{sender:?}");
+        }
+    }
+}

@@ -7,12 +7,18 @@
 //! This module must not decide when to send signals.
 
 mod access;
+#[cfg(test)]
+mod probe;
 mod roster;
 mod signalling;
+#[cfg(test)]
+mod tests;
 mod tree;
 mod waiting;
 
 pub(crate) use self::access::SignalAccess;
+#[cfg(test)]
+pub(crate) use self::probe::Probe;
 pub(crate) use self::roster::Roster;
 pub use self::signalling::{Scope, await_end, kill_children, kill_descendants, signal};
 pub(crate) use self::signalling::{kill_round, signal_all};

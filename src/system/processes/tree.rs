@@ -442,6 +442,15 @@ mod tests {
     }
 
     #[test]
+    fn a_line_of_stat_has_the_name_and_the_signal_handlers() {
+        let line = "50 (lock-guard) S 7 42 42 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 1 0 0 0 0 0 0 0 0 0 0 0 16386";
+        let entry = Entry::parse(line.as_bytes()).expect("an entry");
+        assert!(entry.has_name(c"lock-guard") && !entry.has_name(c"lock"));
+        let caught = (1..32).filter(|number| entry.catches(*number));
+        assert_eq!(Vec::from_iter(caught), [2, 15]);
+    }
+
+    #[test]
     fn reused_pid_is_another_process() {
         let own = Entry::of(getpid()).expect("an entry");
         let earlier = Entry {

@@ -483,6 +483,54 @@ fn stopped_guard_does_not_delay_a_kill() {
 }
 
 #[test]
+fn a_stopped_guard_and_a_stopped_spare_are_continued() {
+    let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
+    let (running, gate) = gated(&store, &processes, LONG);
+    processes.guard(running.pid()).signal(SIGSTOP);
+    processes.spare(running.pid()).signal(SIGSTOP);
+
+    gate.open();
+    running.wait().code(5).quiet();
+    processes.assert_gone();
+}
+
+#[test]
+fn timing_a_guard_with_nothing_to_do_uses_no_processor_time() {
+    let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
+    let gate = store.gate();
+    // The orphans wake the guard when they end.
+    let job = format!("(true & true &); {}", gate.wait());
+    let holder = processes.mark(store.run("k")).args(["--ttl", "3s"]);
+    let holder = holder.hold(&job);
+    let waiter = processes.mark(store.run("k")).arg("--wait");
+    let waiter = waiter.job("true").start();
+
+    let guards = [&holder, &waiter].map(|it| processes.guard(it.pid()));
+    store.wait_for_renewal("k");
+    let before = guards.map(processor_time);
+    store.wait_for_renewal("k");
+    for (guard, before) in guards.into_iter().zip(before) {
+        let used = processor_time(guard).saturating_sub(before);
+        assert_in_time!(used < Duration::from_millis(25), "{used:?}");
+    }
+
+    gate.open();
+    holder.wait().code(0);
+    waiter.wait().code(0);
+}
+
+/// Returns how long all threads of a process have run.
+fn processor_time(process: Process) -> Duration {
+    let threads = fs::read_dir(format!("/proc/{}/task", process.pid())).expect("it is alive");
+    let threads = threads
+        .flatten()
+        .filter_map(|it| it.file_name().to_str()?.parse().ok());
+    threads
+        .filter_map(|id| Some(Scheduled::of(Process::of(id)?)?.ran))
+        .sum()
+}
+
+#[test]
 fn a_stopped_guard_does_not_hold_up_the_end() {
     stopped_guards(|stop| {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
@@ -675,7 +723,7 @@ fn a_leftover_dies_when_the_guard_is_killed() {
     let running = with_a_leftover(&store, &processes);
     processes.guard(running.pid()).signal(SIGKILL);
     processes.dies_within(A_SECOND);
-    running.wait().code(76);
+    running.wait().code(76).says(&["exited with 3"]);
     processes.assert_gone();
     store.assert_free("k");
 }

@@ -2,7 +2,7 @@
 //! mistake in any one of them. Here only one is able to.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
@@ -13,7 +13,7 @@ use crate::support::process::Process;
 use crate::support::process_marks::MarkedProcesses;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::wait;
+use crate::support::{assert_promise, wait};
 
 /// A run whose job keeps forking into new sessions. A long chain of processes makes a listing slow
 /// enough for the forking ones to escape any single round of kills.
@@ -31,10 +31,10 @@ impl ForkingJob {
     fn start(ttl: &str) -> Self {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let (held, ready) = (store.file("held"), store.file("ready"));
-        let text = |path: &PathBuf| path.to_str().expect("the path is UTF-8").to_owned();
+        let text = |path: &Path| path.to_str().expect("the path is UTF-8").to_owned();
         let (hopper, chain) = (perl(HOPPER, &[]), perl(CHAIN, &["100", &text(&ready)]));
         let job = format!(
-            "exec 9>{}; flock 9; trap '' TERM; {hopper} & {hopper} & {hopper} & exec {chain}",
+            "exec 9>{} >/dev/null 2>&1; flock 9; trap '' TERM; {hopper} & {hopper} & {hopper} & exec {chain}",
             quoted(&text(&held))
         );
 
@@ -56,12 +56,15 @@ impl ForkingJob {
 
     #[track_caller]
     fn assert_dies_within(&self, limit: Duration) {
-        let held = File::open(&self.held).expect("the job has created it");
         wait::promised_within(limit, "the job to die", || {
-            let is_free = held.try_lock().is_ok();
-            wait::check(is_free, format!("{:?}", self.processes.job()))
+            wait::check(is_dead(&self.held), format!("{:?}", self.processes.job()))
         });
     }
+}
+
+fn is_dead(held: &Path) -> bool {
+    let held = File::open(held).expect("the job has created it");
+    held.try_lock().is_ok()
 }
 
 #[test]
@@ -92,15 +95,15 @@ fn timing_dblock_kills_a_job_that_keeps_forking() {
     job.spare.kill();
     job.guard.kill();
 
-    job.assert_dies_within(wait::LIMIT);
-    job.running.wait().code(76);
+    job.running.wait().code(76).says(&["died of SIGKILL"]);
+    assert_promise!(is_dead(&job.held), "{:?}", job.processes.job());
     job.store.assert_free("k");
 }
 
 /// SIGSTOP would not do, because the spare continues a stopped guard.
 #[test]
 fn timing_dblock_kills_the_job_of_a_guard_that_a_debugger_has_frozen() {
-    let job = ForkingJob::start("8s");
+    let job = ForkingJob::start("6s");
     let Some(_debugger) = freeze(job.guard, &job.store.file("freeze")) else {
         return;
     };

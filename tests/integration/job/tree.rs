@@ -575,6 +575,21 @@ fn a_signal_for_the_program_does_not_reach_its_helpers() {
 
 #[test]
 fn a_member_that_cannot_be_signalled_keeps_the_lock() {
+    with_a_member_that_cannot_be_signalled(Stop::Signal);
+}
+
+#[test]
+fn such_a_member_keeps_the_lock_after_the_guard_and_the_spare_have_died() {
+    with_a_member_that_cannot_be_signalled(Stop::GuardsDie);
+}
+
+#[derive(Clone, Copy)]
+enum Stop {
+    Signal,
+    GuardsDie,
+}
+
+fn with_a_member_that_cannot_be_signalled(stop: Stop) {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let rooted = match set_user_id_root(&store, "/usr/bin/setpriv") {
         Ok(copy) => copy,
@@ -591,18 +606,15 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
         Ok(call) => processes.mark(call),
         Err(why) => return skipped(&why),
     };
-    let call = call.args([
-        "dblock",
-        "run",
-        "--key",
-        "k",
-        "--ttl",
-        "3s",
-        "--kill-after",
-        "500ms",
-    ]);
-    let mut running = call.job(&job).start();
-    let lines = running.lines(2);
+    // dblock also inherits a child that is not part of the job.
+    let script = format!(
+        "sleep 60 >/dev/null 2>&1 & echo $!; \
+         exec dblock run --key k --ttl 3s --kill-after 500ms -- sh -c {}",
+        quoted(&job)
+    );
+    let mut running = call.args(["sh", "-c", &script]).start();
+    let mut lines = running.lines(3);
+    let stranger = Process::printed(&lines.remove(0));
     let member = Process::printed(&lines[0]);
     let user_of = |process: Process| {
         let text = fs::read_to_string(format!("/proc/{}/status", process.pid()));
@@ -626,7 +638,14 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
     if became != ["0"; 4] {
         return skipped("the directory for temporary files ignores set-user-ID bits");
     }
-    running.signal(SIGTERM);
+    match stop {
+        Stop::Signal => running.signal(SIGTERM),
+        Stop::GuardsDie => {
+            let guard = processes.guard(running.pid());
+            processes.spare(running.pid()).kill();
+            guard.kill();
+        }
+    }
     wait_for_the_end_of(&lines[1]);
     // The killable processes are dead, and the lease is kept for the other one.
     wait::until("a line that names what cannot be killed", || {
@@ -645,8 +664,13 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
     // Only root can end it.
     member.signal(SIGKILL);
     let output = running.wait();
+    assert!(stranger.is_alive());
+    stranger.kill();
     processes.assert_gone();
-    output.signal(SIGTERM);
+    match stop {
+        Stop::Signal => output.signal(SIGTERM),
+        Stop::GuardsDie => output.code(76),
+    };
     store.assert_free("k");
 }
 

@@ -1,6 +1,7 @@
 //! Lost and revoked leases.
 
 use super::*;
+use crate::job::outcome::StartFault;
 
 #[test]
 fn a_silent_store_does_not_delay_the_end() {
@@ -195,4 +196,29 @@ fn a_long_kill_after_does_not_outlast_a_lost_lease() {
     let asked = machine.step(Event::Timer, at(8400));
     assert!(asked.contains(&Action::Terminate(Scope::Tree)));
     assert!(machine.step(Event::Timer, at(11_400)).contains(&TREE));
+}
+
+#[test]
+fn a_loss_is_announced_once_and_is_the_reason_for_the_end() {
+    let mut machine = running();
+    assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
+    let taken = Loss::Taken(Vec::new());
+    let actions = machine.step(lost(4000), at(4001));
+    assert_eq!(actions[0], Action::Say(Note::Stopping(taken)));
+
+    assert_eq!(machine.step(Event::GuardExpired, at(4002)), []);
+}
+
+#[test]
+fn a_start_that_came_too_late_is_no_failure_of_the_job() {
+    let (mut machine, _) = begin(None, 10);
+    let fault = StartFault {
+        kind: Unstarted::TooLate,
+        text: "too late".into(),
+    };
+    drop(machine.step(Event::NotStarted(fault), at(20)));
+    assert_eq!(
+        machine.outcome(),
+        Some(&Outcome::Unproven("too late".into()))
+    );
 }

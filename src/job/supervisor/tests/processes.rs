@@ -180,3 +180,59 @@ fn unkillable_processes_are_reported_and_keep_the_lock() {
     let outcome = Outcome::Lost(Loss::Late(None), None);
     assert_eq!(end.last(), Some(&Action::Finish(outcome)));
 }
+
+#[test]
+fn a_silent_guard_gets_no_more_than_the_safety_margin_after_a_loss() {
+    let mut machine = running();
+    drop(machine.step(Event::Signal(Sig::Term), at(500)));
+    assert_eq!(machine.guard_timeout(), Duration::from_secs(3));
+
+    drop(machine.step(Event::GuardExpired, at(11_400)));
+    assert_eq!(machine.guard_timeout(), Duration::from_millis(100));
+}
+
+#[test]
+fn the_guard_spares_the_leftovers_however_long_the_release_takes() {
+    let mut machine = running_with(Leftovers::Leave);
+    let reports = vec![Event::JobEnded(Ended::Exited(0)), Event::JobLeft];
+    let actions = machine.handle_all(reports, at(100));
+    assert_eq!(actions, [Action::Extend(at(86_400_100)), SUCCEEDED]);
+}
+
+#[test]
+fn after_a_loss_the_leftovers_are_killed_whatever_was_asked_for() {
+    for leftovers in [Leftovers::Wait, Leftovers::Kill, Leftovers::Leave] {
+        let mut machine = running_with(leftovers);
+        assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
+        drop(machine.step(lost(4000), at(4001)));
+
+        let reports = vec![Event::JobEnded(Ended::Signaled(15)), Event::JobLeft];
+        assert_eq!(machine.handle_all(reports, at(4100)), []);
+        assert_eq!(machine.step(Event::Timer, at(7001)), [TREE]);
+    }
+}
+
+#[test]
+fn leftovers_are_named_once() {
+    let mut machine = running();
+    let reports = vec![Event::JobEnded(Ended::Exited(0)), Event::JobLeft];
+    drop(machine.handle_all(reports, at(100)));
+
+    let named = Action::ReportSurvivors(Survivors::Leftovers);
+    assert!(machine.step(Event::Timer, at(5100)).contains(&named));
+    assert!(!machine.step(Event::Timer, at(5200)).contains(&named));
+}
+
+#[test]
+fn kills_slow_down_once_the_processes_are_stuck() {
+    let mut machine = running();
+    drop(machine.step(Event::Signal(Sig::Int), at(100)));
+    let actions = machine.step(Event::Timer, at(3100));
+    assert_eq!(actions, [Action::Say(Note::Killing(Sig::Int)), TREE]);
+    assert_eq!(machine.wake_at(), Some(at(3150)));
+
+    drop(machine.step(Event::Timer, at(4000)));
+    drop(machine.step(extended(4000), at(4001)));
+    drop(machine.step(Event::Timer, at(8100)));
+    assert_eq!(machine.wake_at(), Some(at(9100)));
+}

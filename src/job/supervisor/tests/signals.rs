@@ -146,3 +146,62 @@ fn processes_stopped_with_the_job_continue_with_it() {
     assert_eq!(actions, [Action::Resume]);
     assert_eq!(machine.step(Event::JobContinued, at(4002)), []);
 }
+
+#[test]
+fn only_a_request_to_stop_shortens_the_grace() {
+    let mut machine = running();
+    drop(machine.step(Event::Signal(Sig::Term), at(500)));
+    for sig in [Sig::Winch, Sig::Usr1] {
+        let actions = machine.step(Event::Signal(sig), at(1000));
+        assert_eq!(actions, [Action::Forward(sig)]);
+    }
+    assert_eq!(machine.wake_at(), Some(at(3500)));
+}
+
+#[test]
+fn a_resized_terminal_does_not_cancel_the_start() {
+    let (mut machine, first) = begin(None, 7000);
+    assert_eq!(first, [Action::Renew]);
+    assert_eq!(machine.step(Event::Signal(Sig::Winch), at(7001)), []);
+
+    let actions = effects(machine.step(extended(7000), at(7002)));
+    assert_eq!(actions, [Action::Start(at(18_400))]);
+}
+
+#[test]
+fn a_signal_that_arrives_with_the_end_counts_only_if_it_asks_to_stop() {
+    for (sig, release, stop_signal) in
+        [(Sig::Winch, SUCCEEDED, None), (Sig::Term, FAILED, Some(15))]
+    {
+        let mut machine = running();
+        machine.plan.runs_once = true;
+        let events = vec![
+            Event::JobEnded(Ended::Exited(0)),
+            Event::JobGone,
+            Event::Signal(sig),
+        ];
+        assert_eq!(machine.handle_all(events, at(1000)), [release]);
+        assert_eq!(machine.stop_signal(), stop_signal);
+    }
+}
+
+#[test]
+fn only_a_request_to_stop_ends_the_retries_of_a_release() {
+    let mut machine = running();
+    machine.plan.runs_once = true;
+    let reports = vec![Event::JobEnded(Ended::Exited(0)), Event::JobGone];
+    assert_eq!(machine.handle_all(reports, at(1000)), [SUCCEEDED]);
+
+    assert_eq!(machine.step(Event::Signal(Sig::Winch), at(2000)), []);
+    assert_eq!(machine.wake_at(), Some(at(12_000)));
+}
+
+/// A stopped dblock could not kill the job, or release the lease.
+#[test]
+fn dblock_does_not_stop_with_a_job_that_it_has_to_end() {
+    let mut machine = running();
+    assert!(machine.is_undisturbed());
+    drop(machine.step(Event::Signal(Sig::Term), at(500)));
+    assert!(!machine.is_undisturbed());
+    assert_eq!(machine.step(Event::JobStopped(Some(20)), at(600)), []);
+}

@@ -111,14 +111,9 @@ impl<'a> Player<'a> {
             name: host_name(number),
             machine: format!("machine-{number}"),
             now: scenario.begin,
-            clock_error: 0,
             zone: zone(&scenario.zone),
-            cron_zones: Vec::new(),
             url: url("db1"),
-            has_terminal: false,
-            files: BTreeMap::new(),
-            printed: Vec::new(),
-            delivered: None,
+            ..SimulatedHost::with_only_a_clock()
         };
         let database = Database {
             has_history: scenario.has_history,

@@ -2,6 +2,8 @@
 
 mod fake;
 mod properties;
+mod rivals;
+mod steps;
 
 use std::time::Duration;
 

@@ -106,6 +106,23 @@ impl Sentry {
         targets: Arc<Targets>,
         deadline: Tick,
     ) -> Arc<Self> {
+        let sentry = Arc::new(Self::new(channel, timer, waker, targets, deadline));
+
+        let for_thread = Arc::clone(&sentry);
+        thread::Builder::new()
+            .name("lock-sentry".into())
+            .spawn(move || for_thread.stand_guard())
+            .ok();
+        sentry
+    }
+
+    fn new(
+        channel: Channel,
+        timer: Timer,
+        waker: EventFd,
+        targets: Arc<Targets>,
+        deadline: Tick,
+    ) -> Self {
         let state = SentryState {
             targets,
             is_dblock_gone: false,
@@ -118,19 +135,12 @@ impl Sentry {
             kill: Kill::Nothing,
             work: Work::default(),
         };
-        let sentry = Arc::new(Self {
+        Self {
             channel,
             timer,
             waker,
             state: Mutex::new(state),
-        });
-
-        let for_thread = Arc::clone(&sentry);
-        thread::Builder::new()
-            .name("lock-sentry".into())
-            .spawn(move || for_thread.stand_guard())
-            .ok();
-        sentry
+        }
     }
 
     fn stand_guard(&self) -> io::Result<()> {
@@ -433,3 +443,6 @@ impl SentryState {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
