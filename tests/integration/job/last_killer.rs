@@ -15,9 +15,8 @@ use crate::support::running::Running;
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, wait};
 
-/// A run whose job keeps forking into new sessions. A long chain of processes makes a listing slow
-/// enough for the forking ones to escape any single round of kills.
-struct ForkingJob {
+/// A run whose job ignores SIGTERM, and spans several sessions.
+struct StubbornJob {
     running: Running,
     guard: Process,
     spare: Process,
@@ -27,14 +26,21 @@ struct ForkingJob {
     store: TestStore<'static>,
 }
 
-impl ForkingJob {
-    fn start(ttl: &str) -> Self {
+impl StubbornJob {
+    /// Starts a job that keeps forking into new sessions. A long chain of processes makes a listing
+    /// so slow that the forking ones escape any single round of kills.
+    fn forking() -> Self {
+        let hoppers = format!("{} & ", perl(HOPPER, &[])).repeat(3);
+        Self::start("10m", &hoppers, "100")
+    }
+
+    fn start(ttl: &str, background: &str, chain_length: &str) -> Self {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let (held, ready) = (store.file("held"), store.file("ready"));
         let text = |path: &Path| path.to_str().expect("the path is UTF-8").to_owned();
-        let (hopper, chain) = (perl(HOPPER, &[]), perl(CHAIN, &["100", &text(&ready)]));
+        let chain = perl(CHAIN, &[chain_length, &text(&ready)]);
         let job = format!(
-            "exec 9>{} >/dev/null 2>&1; flock 9; trap '' TERM; {hopper} & {hopper} & {hopper} & exec {chain}",
+            "exec 9>{} >/dev/null 2>&1; flock 9; trap '' TERM; {background} exec {chain}",
             quoted(&text(&held))
         );
 
@@ -69,7 +75,7 @@ fn is_dead(held: &Path) -> bool {
 
 #[test]
 fn timing_the_guard_kills_a_job_that_keeps_forking() {
-    let job = ForkingJob::start("10m");
+    let job = StubbornJob::forking();
     job.spare.kill();
     job.running.process().kill();
 
@@ -79,7 +85,7 @@ fn timing_the_guard_kills_a_job_that_keeps_forking() {
 
 #[test]
 fn timing_the_spare_kills_a_job_that_keeps_forking() {
-    let job = ForkingJob::start("10m");
+    let job = StubbornJob::forking();
     job.running.signal(SIGSTOP);
     job.running.process().wait_until_stopped();
     job.guard.kill();
@@ -91,7 +97,7 @@ fn timing_the_spare_kills_a_job_that_keeps_forking() {
 
 #[test]
 fn timing_dblock_kills_a_job_that_keeps_forking() {
-    let job = ForkingJob::start("10m");
+    let job = StubbornJob::forking();
     job.spare.kill();
     job.guard.kill();
 
@@ -103,7 +109,7 @@ fn timing_dblock_kills_a_job_that_keeps_forking() {
 /// SIGSTOP would not do, because the spare continues a stopped guard.
 #[test]
 fn timing_dblock_kills_the_job_of_a_guard_that_a_debugger_has_frozen() {
-    let job = ForkingJob::start("6s");
+    let job = StubbornJob::start("6s", "", "10");
     let Some(_debugger) = freeze(job.guard, &job.store.file("freeze")) else {
         return;
     };
