@@ -20,7 +20,7 @@ mod view;
 use std::time::Duration;
 
 use self::statements::Target;
-use self::view::Circumstances;
+use self::view::{Circumstances, Position};
 use super::client::{CONNECTIONS, ReconnectingClient};
 use super::session::Lacks;
 use super::sql::{SQL, assertion};
@@ -56,28 +56,6 @@ pub(super) struct MysqlQueue {
     /// refuses that for the moment, the next call does it.
     waiter: Option<Owner>,
     position: Position,
-}
-
-/// What the looks of the current wait have shown.
-#[derive(Debug, Default)]
-struct Position {
-    target: Target,
-    /// Whether the account may not use the table of waiters, and so waits unseen.
-    is_unlisted: bool,
-    /// Whether the server has no room for idle connections.
-    is_server_crowded: bool,
-    /// Whether so many are ahead that this waiter keeps no connection.
-    is_far_back: bool,
-    /// Whether this waiter has had to disconnect, so that those ahead of it may have too.
-    was_far: bool,
-    /// The key's holder, and how many had arrived earlier.
-    last_seen: Option<(Owner, usize)>,
-    /// Whether the key has passed this waiter by while it was next: see `follows_server`.
-    was_bypassed: bool,
-    /// The waiters near the front that may be pausing without a connection.
-    disconnected: Vec<String>,
-    /// Whether a session has accepted [`statements::HIDE_SLEEPS`].
-    has_hidden_sleeps: bool,
 }
 
 /// The parts of a look that it can do without if the server refuses them.

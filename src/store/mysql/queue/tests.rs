@@ -6,9 +6,8 @@
 
 use std::time::Duration;
 
-use super::Position;
 use super::statements::{KeyAndQueue, Listed, Target};
-use super::view::Circumstances;
+use super::view::{Circumstances, Position};
 use crate::lock::Owner;
 use crate::store::Place;
 use crate::store::queue::{Pace, QueueView, Wake};
@@ -90,10 +89,7 @@ fn a_waiter_without_a_lock_counts_as_dead_only_if_it_should_have_one() {
 
 #[test]
 fn waiters_that_have_left_a_crowded_server_keep_their_turn() {
-    let mut position = Position {
-        is_server_crowded: true,
-        ..Position::default()
-    };
+    let mut position = Position::default();
     for is_crowded in [true, false] {
         position.is_server_crowded = is_crowded;
         let view = look(&mut position, "ddW", USUAL);

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::Position;
 use super::statements::{KeyAndQueue, Listed, Target};
 use crate::lock::{Holder, Owner};
 use crate::store::Place;
@@ -26,6 +25,28 @@ pub(super) struct Circumstances {
     /// Whether the look has read the table of waiters.
     pub reads_queue: bool,
     pub slots: u16,
+}
+
+/// What the looks of the current wait have shown.
+#[derive(Debug, Default)]
+pub(super) struct Position {
+    pub target: Target,
+    /// Whether the account may not use the table of waiters, and so waits unseen.
+    pub is_unlisted: bool,
+    /// Whether the server has no room for idle connections.
+    pub is_server_crowded: bool,
+    /// Whether so many are ahead that this waiter keeps no connection.
+    pub is_far_back: bool,
+    /// Whether this waiter has had to disconnect, so that those ahead of it may have too.
+    was_far: bool,
+    /// The key's holder, and how many had arrived earlier.
+    last_seen: Option<(Owner, usize)>,
+    /// Whether the key has passed this waiter by while it was next: see `follows_server`.
+    was_bypassed: bool,
+    /// The waiters near the front that may be pausing without a connection.
+    pub disconnected: Vec<String>,
+    /// Whether a session has accepted [`super::statements::HIDE_SLEEPS`].
+    pub has_hidden_sleeps: bool,
 }
 
 impl Position {
