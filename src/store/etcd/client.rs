@@ -250,7 +250,7 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
         error => error,
     };
 
-    // The last login is put back only once the server has answered a request with its token.
+    // The last login is taken out here, and put back unless its token is ignored or refused.
     let mut login = None;
     let mut reuses_token = false;
     if let Some((name, password)) = dial.server.login() {
@@ -275,7 +275,17 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
     }
 
     let request = json!({"key": encoded(keys::PREFIX)});
-    let probe = match open.ask("kv/range", &request).map_err(broken)? {
+    let answer = match open.ask("kv/range", &request) {
+        Ok(answer) => answer,
+        Err(error) => {
+            // Only silence speaks against the token, and a broken connection does not.
+            if !is_timeout(&error) {
+                last.replace(login);
+            }
+            return Err(broken(error));
+        }
+    };
+    let probe = match answer {
         // The token has expired, or this member has restarted and forgotten it.
         Err(refusal) if reuses_token && (refusal.is_old_login() || !refusal.is_of_member()) => {
             return log_in(dial, last);

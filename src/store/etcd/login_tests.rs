@@ -25,6 +25,9 @@ struct Etcd {
     keeps_connections: bool,
     is_restored: AtomicBool,
     ignored_requests: AtomicUsize,
+    /// Whether the connection breaks at the next request with a token.
+    hangs_up: AtomicBool,
+    logins: AtomicUsize,
 }
 
 impl Etcd {
@@ -38,6 +41,12 @@ impl Etcd {
 
         loop {
             let head = read_request(&mut client)?;
+            if head.contains("auth/authenticate") {
+                self.logins.fetch_add(1, SeqCst);
+            } else if self.hangs_up.swap(false, SeqCst) {
+                return Ok(());
+            }
+
             let is_restored = self.is_restored.load(SeqCst);
             if is_restored && head.contains("authorization: old") {
                 self.ignored_requests.fetch_add(1, SeqCst);
@@ -76,7 +85,7 @@ fn read_request(client: &mut impl BufRead) -> io::Result<String> {
     Ok(head)
 }
 
-fn gateway_to(server: &ScriptedServer) -> Gateway {
+fn gateway_to(server: &ScriptedServer, timeout: Duration) -> Gateway {
     let syntax = UrlSyntax {
         form: "",
         port: 1,
@@ -85,7 +94,7 @@ fn gateway_to(server: &ScriptedServer) -> Gateway {
     let url = format!("//jobs:{PASSWORD}@{}", server.address());
     let fields = Fields::of_url(syntax.read(&url).expect("a URL"));
     let server = Server::new(&fields, &syntax, false).expect("a server");
-    Gateway::new(server, Limits::for_command(TIMEOUT))
+    Gateway::new(server, Limits::for_command(timeout))
 }
 
 /// Lets a call succeed before and after a restore. Returns how many requests got no answer.
@@ -93,7 +102,7 @@ fn requests_lost_to_a_restore(etcd: Etcd, call: impl Fn(&mut Gateway) -> Result<
     let etcd = Arc::new(etcd);
     let served = Arc::clone(&etcd);
     let server = ScriptedServer::on_port(move |client: &mut Client| served.serve(client));
-    let mut gateway = gateway_to(&server);
+    let mut gateway = gateway_to(&server, TIMEOUT);
 
     let deadline = clock::now() + LIMIT;
     for is_restored in [false, true] {
@@ -142,4 +151,22 @@ fn a_watch_drops_a_token_that_gets_no_answer() {
 fn a_holder_that_reconnects_tries_its_token_once() {
     let lost = requests_lost_to_a_restore(Etcd::default(), |gateway| read(gateway, true));
     assert_eq!(lost, 1);
+}
+
+#[test]
+fn a_token_outlasts_a_connection_that_breaks_during_the_login() {
+    let etcd = Arc::new(Etcd::default());
+    let served = Arc::clone(&etcd);
+    let server = ScriptedServer::on_port(move |client: &mut Client| served.serve(client));
+    let mut gateway = gateway_to(&server, LIMIT);
+    read(&mut gateway, false).expect("an answer");
+
+    etcd.hangs_up.store(true, SeqCst);
+    let outcomes = [read(&mut gateway, false), read(&mut gateway, false)];
+    assert!(outcomes[1].is_ok(), "{outcomes:?}");
+    assert!(!etcd.hangs_up.load(SeqCst));
+    assert_eq!(etcd.logins.load(SeqCst), 1);
+
+    drop(gateway);
+    server.finish();
 }
