@@ -70,20 +70,26 @@ fn a_failed_job_runs_again_once_by_its_suggested_command_and_then_by_hand() {
 }
 
 #[test]
-fn a_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
+fn each_test_alert_is_sent_by_the_real_entry_and_leaves_no_problem_behind() {
     let host = Host::new(&[]);
     let [fail, retire] = recipe_in(PAGE, "Send a test alert")[..] else {
         panic!("two commands are expected");
     };
     let round = || host.call("dblock alert").run().code(0).text().to_owned();
 
-    host.call(fail).run().code(1);
-    let page = round();
-    assert!(page.contains("test-alert: FAILING"), "{page}");
+    // The reader repairs the mail and tries again, without a clean-up in between.
+    for _ in 0..2 {
+        host.call(fail).run().code(1);
+        let page = round();
+        assert!(page.contains("test-alert-"), "{page}");
+        assert_eq!(page.matches(": FAILING").count(), 1, "{page}");
+        // The key contains the time in seconds.
+        host.call("sleep 1").run().code(0);
+    }
 
     host.call(retire).run().code(0);
     let end = round();
-    assert!(end.contains("test-alert: "), "{end}");
+    assert_eq!(end.matches(": RECOVERED").count(), 2, "{end}");
     assert_eq!(round(), "");
     host.call("dblock status --check").run().code(0);
 }
