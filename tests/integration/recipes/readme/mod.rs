@@ -3,9 +3,15 @@
 
 mod picture;
 
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use nix::sys::signal::Signal;
+
 use super::screen::session;
-use super::{Host, blocks, cron_command};
+use super::{Host, blocks, cron_command, standard_entry};
 use crate::support::server::{Server, mariadb_plugin_flag};
+use crate::support::wait;
 
 const README: &str = include_str!("../../../../README.md");
 
@@ -13,6 +19,13 @@ fn blocks_in(language: &str) -> Vec<&'static str> {
     let all = blocks(README).into_iter();
     all.filter_map(|(its, code)| (its == language).then_some(code))
         .collect()
+}
+
+/// Returns the lines of the crontab after the change that the README shows.
+fn new_crontab() -> impl Iterator<Item = &'static str> {
+    let diff = blocks_in("diff")[0];
+    diff.lines()
+        .filter_map(|line| line.strip_prefix([' ', '+']))
 }
 
 /// Returns a refusal without what depends on the host and the time.
@@ -37,6 +50,19 @@ fn the_first_example_works_without_a_server() {
 }
 
 #[test]
+fn the_crontab_has_the_standard_entry() {
+    assert!(new_crontab().any(|line| line.ends_with(&standard_entry())));
+}
+
+#[test]
+fn the_setup_page_begins_with_the_same_installation() {
+    let setup = include_str!("../../../../docs/setup.md");
+    let (_, first_block) = blocks(setup)[0];
+    assert!(first_block.starts_with("cargo install"));
+    assert!(blocks_in("sh").contains(&first_block));
+}
+
+#[test]
 fn each_line_works_as_written() {
     follow_each_line(&Server::start());
 }
@@ -53,7 +79,7 @@ fn each_line_works_with_a_password_policy_and_without_autocommit_on_mariadb() {
 }
 
 fn follow_each_line(server: &Server) {
-    let host = Host::new(&["report.sh", "logrotate"]);
+    let host = Host::new(&["job.sh", "report.sh"]);
     host.program("sudo", "#!/bin/sh\nexec \"$@\"");
     let as_administrator = format!("mysql --user root --socket {}", server.socket().display());
     let settings = host.store.file(".config/dblock").display().to_string();
@@ -63,11 +89,9 @@ fn follow_each_line(server: &Server) {
             .replace("'PASSWORD'", "'Long-enough-2468'")
             .replace("/etc/dblock", &settings)
     };
-    let gate = host.store.gate();
-    host.program("job.sh", &format!("echo $$; {}", gate.wait()));
     let call = |script: &str| {
         let call = host
-            .call("exec bash -c \"$SCRIPT\"")
+            .call("umask 027; exec bash -c \"$SCRIPT\"")
             .env("SCRIPT", real(script));
         let call = call.env("HOME", host.store.file(""));
         call.env_remove("DBLOCK_URL").env_remove("DBLOCK_PASSWORD")
@@ -81,37 +105,42 @@ fn follow_each_line(server: &Server) {
         .run()
         .code(0);
 
-    let (commands, shown) = session(first_host);
-    let mut holder = call(&format!("set -e\n{}", commands.join("\n"))).start();
-    holder.job();
-    let (second_commands, refusal) = session(second_host);
-    // The README shows a terminal. In a pipe, the message is one line.
-    let refusal = refusal.replace("\nhint: ", "; ");
-    let second = call(&format!("exec 2>&1\n{}", second_commands.join("\n"))).run();
-    assert_eq!(outline(second.text()), outline(&refusal));
-    assert!(outline(&refusal).is_some_and(|(_, end)| end.ends_with("\n75\n")));
-    gate.open();
-    assert_eq!(holder.wait().code(0).stderr_text(), shown);
+    let save = call("cat >config.toml").stdin(&real(blocks_in("toml")[0]));
+    save.run().code(0);
+    let (commands, _) = session(first_host);
+    let (job, preparations) = commands.split_last().expect("commands");
+    call(&format!("set -e\n{}", preparations.join("\n")))
+        .run()
+        .code(0);
+    let installed = fs::metadata(format!("{settings}/config.toml")).expect("a file");
+    assert_eq!(installed.mode() & 0o777, 0o644);
 
-    let crontab = blocks_in("crontab").concat();
-    let lines = crontab
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let holder = call(&format!("exec {job}")).start();
+    wait::until("the job to hold its lock", || {
+        let rows = call("dblock status --json").run().json();
+        wait::check(rows[0]["key"] == "demo", holder.facts())
+    });
+    let (commands, refusal) = session(second_host);
+    // The README shows a terminal. In a pipe, the message is one line.
+    let refusal = refusal.replace("\n  ", " ").replace("\nhint: ", "; ");
+    let second = call(commands[0]).run().code(75);
+    assert!(outline(&refusal).is_some());
+    assert_eq!(outline(second.stderr_text()), outline(&refusal));
+    holder.signal(Signal::SIGTERM);
+    holder.wait().signal(Signal::SIGTERM);
+
+    call(blocks_in("sh")[0]).run().code(0).quiet();
+
     let (variables, jobs): (Vec<_>, Vec<_>) =
-        lines.partition(|line| line.starts_with(char::is_uppercase));
+        new_crontab().partition(|line| line.starts_with(char::is_uppercase));
     for job in jobs {
         // The job is hours late here, which dblock would report if cron had started it.
-        let job = cron_command(job)
-            .replace("/opt/", "")
-            .replace("/usr/sbin/", "");
+        let job = cron_command(job).replace("/opt/", "");
         let job = job.replace("dblock run", "dblock run --trigger manual");
         call(&format!("export {}\n{job}", variables.join(" ")))
             .run()
             .code(0)
             .quiet();
     }
-    assert_eq!(
-        host.calls(),
-        "job.sh \nreport.sh \nlogrotate /etc/logrotate.conf\n"
-    );
+    assert_eq!(host.calls(), "job.sh \nreport.sh \n");
 }
