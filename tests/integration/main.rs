@@ -95,6 +95,7 @@ mod job {
     mod last_killer;
     mod nesting;
     mod slow_listing;
+    mod steps;
     mod stopping;
     mod tree;
     mod unkillable;

@@ -131,3 +131,36 @@ impl Targets {
         self.group.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use nix::libc;
+
+    use super::*;
+    use crate::system::processes::Probe;
+
+    #[test]
+    fn the_roster_lets_another_process_find_the_job() {
+        let (first, daemon) = (Probe::start(None), Probe::start(None));
+        let member = Probe::start(Some(&first));
+        let roster = Roster::new();
+        Targets::new(first.pid(), roster.clone()).remember(&[daemon.entry()]);
+
+        roster.stop_or_kill();
+        for probe in [member, daemon] {
+            assert_ne!(probe.signals(), "");
+        }
+    }
+
+    #[test]
+    fn a_job_that_is_over_gets_no_signals() {
+        let (first, daemon) = (Probe::start(None), Probe::start(None));
+        let targets = Targets::new(first.pid(), Roster::new());
+        targets.remember(&[daemon.entry()]);
+
+        targets.dismiss();
+        targets.signal_all(libc::SIGKILL);
+        targets.signal_first(Sig::Term);
+        assert_eq!([first.signals(), daemon.signals()], ["", ""]);
+    }
+}

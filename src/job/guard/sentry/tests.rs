@@ -6,7 +6,7 @@ use std::rc::Rc;
 use nix::sys::eventfd::EfdFlags;
 
 use super::*;
-use crate::system::processes::{Probe, Roster};
+use crate::system::processes::{self, Probe, Roster};
 use crate::system::simulated::{self, SimulatedHost};
 
 const DEADLINE: u64 = 10_000;
@@ -365,4 +365,33 @@ fn what_a_finished_job_has_left_behind_is_left_alone() {
         assert!(scene.wake(DEADLINE).leave);
     }
     assert_eq!(scene.signals(), UNTOUCHED);
+}
+
+/// The guard's main thread may be stuck in a listing, so nothing here calls `take_work`.
+#[test]
+fn the_sentrys_thread_kills_at_the_deadline_by_itself() {
+    let first = Probe::start(None);
+    let targets = Arc::new(Targets::new(first.pid(), Roster::new()));
+    let (dblock, guard) = Channel::pair().expect("a pair of sockets");
+    let timer = Timer::new().expect("a timer");
+    let waker = EventFd::from_flags(EfdFlags::EFD_NONBLOCK).expect("an eventfd");
+    let patience = Duration::from_secs(20);
+    let sentry = Sentry::start(guard, timer, waker, targets, clock::now() + patience * 9);
+
+    let deadline = clock::now() + Duration::from_millis(100);
+    assert!(dblock.send(&Order::Deadline(deadline.since_boot())));
+    assert!(processes::await_end(first.pid(), patience));
+    assert!(clock::now() >= deadline);
+
+    let has_woken_the_guard = clock::await_readable(&[sentry.waker.as_fd()], patience);
+    assert_eq!(has_woken_the_guard, Ok(true));
+    assert!(dblock.send(&Order::Leave));
+}
+
+#[test]
+fn a_guard_that_has_taken_its_work_can_sleep_again() {
+    let scene = Scene::new();
+    scene.sentry.waker.write(1).expect("it can be woken");
+    scene.wake(0);
+    assert!(scene.sentry.waker.read().is_err());
 }
