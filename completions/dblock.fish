@@ -89,7 +89,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-ca -d 'CA cert
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not run if a higher N has already started under this key, and exit with status 79' -r -f
@@ -97,7 +97,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --e
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --tries, --at-most-once and the latest start of --wait'
 scheduled\t'A scheduler, even in a terminal: print only problems, and obey all limits'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l prefer -d 'With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy; the default, except for a run with --every'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy; the default except with --once or --service; an error with --every'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l output-on-failure -d 'Buffer the job\'s output and print it only if the job fails'
@@ -138,12 +138,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l while-pid -d 'Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l on-lost -d 'With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy; the default, except for a run with --every'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy; the default except with --once or --service; an error with --every'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
@@ -169,7 +169,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-ca -d 'CA ce
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -194,7 +194,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -220,7 +220,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-ca -d 'CA ce
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l print-sql -d 'If the lease is held, print a SQL statement that fails once the lease is lost'
@@ -250,7 +250,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-ca -d 'CA c
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l expired -d 'Show only expired leases'
@@ -286,7 +286,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l failed -d 'Show only leases that ended in failure'
@@ -315,7 +315,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -343,7 +343,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-ca -
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l now -d 'Free the lock at once, even though the old job may still be running'
@@ -373,7 +373,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-ca -d 'CA ce
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -398,7 +398,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -422,7 +422,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-ca -d 'CA c
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Has no effect: nothing is asked'
@@ -447,7 +447,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-ca -d 'CA certi
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -470,7 +470,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-ca -d 'CA cer
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l print-sql -d 'Print the SQL statements and the minimal grants instead of running them'
@@ -496,7 +496,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-ca -d 'CA c
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l json -d 'Print a JSON array'
@@ -524,7 +524,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_su
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l json -d 'Print a JSON array'
@@ -555,7 +555,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l install -d 'Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs'
@@ -587,7 +587,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand alert" -l ssl-ca -d 'CA ce
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand alert" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand alert" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -613,7 +613,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-ca -d 'CA 
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand resolve" -s y -l yes -d 'With --match, do not ask for confirmation'

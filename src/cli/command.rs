@@ -116,7 +116,7 @@ pub(crate) enum Invocation {
     Completions(CompletionsArgs),
     /// Put each job of a crontab under a lock, or check a crontab
     ///
-    /// With --install it asks which jobs shall run on only one of the hosts that have them, and
+    /// With --install it asks which jobs should run on only one of the hosts that have them, and
     /// replaces the crontab. Without it, it prints the converted crontab. Cron remains the scheduler.
     #[command(display_order = 0)] // It is listed beside `run`.
     Crontab(CrontabArgs),
@@ -128,7 +128,7 @@ pub(crate) enum Invocation {
     Alert(AlertArgs),
     /// Say that you have dealt with a job's problem
     ///
-    /// Ends the present problem of a job that has failed, died, been missed or is held back by a
+    /// Clears the current problem of a job that has failed, died or been missed, or is held back by a
     /// block. It runs nothing, and hosts that still wait for that due time run nothing. The next due
     /// time is expected as before.
     #[command(display_order = 10)] // It is listed before `retire`.

@@ -118,7 +118,7 @@ const FIRST_STEPS: &str = "  \
   dblock status                            show the jobs and their problems
   dblock alert                             report new problems, for cron to mail
 
-  A converted crontab entry, which has to stand on one line:
+  A converted crontab entry; write it on one line:
   0 2 * * *  dblock run --every '0 2 * * *' --key report --tries 1 --ttl 5m \\
              --keep-output -- /opt/report.sh";
 

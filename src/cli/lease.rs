@@ -20,7 +20,7 @@ pub struct LockArgs {
     /// Length of the lease, 1s to 30d; a bare number is seconds
     #[arg(short, long, value_name = "D", default_value = "30s", value_parser = ttl)]
     pub ttl: Ttl,
-    /// Give up at once if the key is busy; the default, except for a run with --every
+    /// Give up at once if the key is busy; the default except with --once or --service; an error with --every
     #[arg(short, long, conflicts_with = "wait")]
     pub no_wait: bool,
     /// Wait up to D for a busy key; without D, wait forever

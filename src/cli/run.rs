@@ -111,8 +111,8 @@ pub(crate) struct RunOptions {
     pub grace: Option<Duration>,
     /// With --every, whether a person or a scheduler has started this run
     ///
-    /// Without this option, dblock takes a run in a terminal for a person's: it ignores --tries, but obeys
-    /// --at-most-once and --wait. 'docker exec -t' and 'ssh -t' make a terminal too.
+    /// Without this option, dblock treats a run in a terminal as manual: it ignores --tries, but obeys
+    /// --at-most-once and --wait. 'docker exec -t' and 'ssh -t' also allocate a terminal.
     #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
     pub trigger: Option<TriggerArg>,
     /// With --every and crontab fields, never start the job a second time for one due time, even after a crash

@@ -49,7 +49,8 @@ pub struct StoreArgs {
     /// Public key of the server, to encrypt the password if there is no TLS
     #[arg(long, value_name = "FILE", help_heading = "MySQL")]
     pub server_public_key_path: Option<PathBuf>,
-    /// Time limit for connecting and logging in while no lease is held; default: 5s
+    /// Time limit for connecting, logging in and getting an answer, such as the grant of a lock;
+    /// default: 5s
     #[arg(long, value_name = "D", value_parser = positive_duration)]
     pub connect_timeout: Option<Duration>,
     /// Do not report a busy key or a successful check

@@ -25,6 +25,7 @@ pub(super) fn page(page: &Page, all: &[Page]) -> String {
     man.render_name_section(&mut text).expect("renders");
     man.render_synopsis_section(&mut text).expect("renders");
     man.render_description_section(&mut text).expect("renders");
+    text.extend(rest_of_description(page).bytes());
     if has_commands {
         man.render_subcommands_section(&mut text).expect("renders");
     }
@@ -51,10 +52,21 @@ pub(super) fn page(page: &Page, all: &[Page]) -> String {
     first + prologue + &parts.collect::<String>()
 }
 
+fn rest_of_description(page: &Page) -> String {
+    let mut roff = Roff::new();
+    let paragraphs = page.description();
+    if !paragraphs.is_empty() {
+        roff.control("PP", []);
+        sections(&mut roff, paragraphs);
+    }
+    roff.render()
+}
+
 fn sections(roff: &mut Roff, blocks: Vec<Block<'_>>) {
     for block in blocks {
         match block {
             Block::Title(title) => roff.control("SH", [title]),
+            Block::Subheading(heading) => roff.control("SS", [heading]),
             Block::Code(lines) => {
                 roff.control("PP", [])
                     .control("RS", ["4"])

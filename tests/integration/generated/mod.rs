@@ -94,6 +94,30 @@ fn each_option_of_each_help_has_one_anchor_in_the_reference() {
 }
 
 #[test]
+fn each_reference_page_has_its_description_and_an_example_before_its_options() {
+    let pages = pages();
+    for page in &pages {
+        let name = &page.name;
+        let text = reference::page(page, &pages);
+        let (opening, rest) = text.split_once("\n## Options").expect(name);
+        let (description, examples) = opening.split_once("\n## Examples\n").expect(name);
+
+        let expected = reference::description_in_help(&page.command);
+        assert!(description.contains(&expected), "{name}: {description}");
+        assert!(!rest.contains("\n## Examples\n"), "{name} repeats them");
+
+        // A pointer to another page is not enough: the code has to show this command.
+        let mut code = examples.split("```").skip(1).step_by(2);
+        let call = page.invocation();
+        assert!(code.any(|it| it.contains(call)), "{name}: {examples}");
+
+        // The details belong after the options.
+        let words = description.split_whitespace().count();
+        assert!(words < 200, "{name} opens with {words} words");
+    }
+}
+
+#[test]
 fn the_commands_together_have_each_exit_status_and_no_other() {
     let pages = pages().into_iter().filter(|page| page.name != "dblock");
     let listed = pages.flat_map(|page| statuses_of(&page.name).into_keys());

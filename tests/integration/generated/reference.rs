@@ -27,11 +27,13 @@ These pages have the same text as the man pages. [The manual](../README.md) has 
 const PROPER_NAMES: [&str; 4] = ["JSON", "MySQL", "PostgreSQL", "SQL"];
 
 /// The bold words of the sources that are prose. All others are to be typed, or are printed.
-const EMPHASISED: [&str; 10] = [
+const EMPHASISED: [&str; 12] = [
     "advice",
     "cannot recognise",
     "declare",
     "due time",
+    "grace",
+    "lease",
     "lock file",
     "period",
     "recipient",
@@ -50,8 +52,11 @@ pub(super) fn index(pages: &[Page]) -> String {
     format!("{NOTICE}\n\n{INTRODUCTION}\n## Commands\n\n{commands}\n")
 }
 
+/// Unlike a man page, this has its examples before the options: most readers need no more.
 pub(super) fn page(page: &Page, all: &[Page]) -> String {
     let command = &page.command;
+    let (examples, details) = split_off_examples(page.blocks());
+
     let mut body = Vec::new();
     if command.has_subcommands() {
         let prefix = format!("{} ", page.invocation());
@@ -60,23 +65,40 @@ pub(super) fn page(page: &Page, all: &[Page]) -> String {
     }
     body.extend(options(command));
     body.extend(section_of_common_options(page));
-    body.extend(sections(page, all));
+    body.extend(markdown(details, page, all));
 
-    let titles = body.iter().filter_map(|part| part.strip_prefix("## "));
-    let contents = titles.map(|title| format!("[{title}](#{})", anchor(title)));
-    let about = command.get_long_about().or(command.get_about());
     let usage = command.clone().render_usage().to_string();
-    let head = [
-        NOTICE.to_owned(),
-        format!("# {}", page.invocation()),
-        escaped(&about.expect("a description").to_string()),
-        format!("```text\n{usage}\n```"),
-        format!(
-            "[Index](README.md) · {}",
-            Vec::from_iter(contents).join(" · ")
-        ),
-    ];
-    format!("{}\n\n{}\n", head.join("\n\n"), body.join("\n\n"))
+    let mut parts = vec![NOTICE.to_owned(), format!("# {}", page.invocation())];
+    parts.push(description_in_help(command));
+    parts.extend(markdown(page.description(), page, all));
+    parts.push(format!("```text\n{usage}\n```"));
+    parts.extend(markdown(examples, page, all));
+    parts.extend(["## Contents".to_owned(), contents(&body)]);
+    parts.extend(body);
+    parts.join("\n\n") + "\n"
+}
+
+pub(super) fn description_in_help(command: &Command) -> String {
+    let about = command.get_long_about().or(command.get_about());
+    escaped(&about.expect("a description").to_string())
+}
+
+/// Returns the section EXAMPLES, and all others.
+fn split_off_examples(blocks: Vec<Block<'_>>) -> (Vec<Block<'_>>, Vec<Block<'_>>) {
+    let mut is_in_examples = false;
+    blocks.into_iter().partition(|block| {
+        if let Block::Title(title) = block {
+            is_in_examples = *title == "EXAMPLES";
+        }
+        is_in_examples
+    })
+}
+
+/// Returns a line with links to the index, and to each section of `body`.
+fn contents(body: &[String]) -> String {
+    let titles = body.iter().filter_map(|part| part.strip_prefix("## "));
+    let links = Vec::from_iter(titles.map(|title| format!("[{title}](#{})", anchor(title))));
+    format!("[Index](README.md) · {}", links.join(" · "))
 }
 
 fn table_of_commands<'a>(pages: impl Iterator<Item = &'a Page>) -> String {
@@ -183,17 +205,19 @@ fn option(option: &Arg) -> String {
     parts.join("\n\n")
 }
 
-fn sections(page: &Page, all: &[Page]) -> impl Iterator<Item = String> {
+fn markdown(blocks: Vec<Block<'_>>, page: &Page, all: &[Page]) -> Vec<String> {
     let inline = |text| prose(text, page, all);
-    page.blocks()
+    blocks
         .into_iter()
-        .filter_map(move |block| match block {
+        .filter_map(|block| match block {
             Block::Title(title) => Some(format!("## {}", in_sentence_case(title))),
+            Block::Subheading(heading) => Some(format!("### {}", escaped(heading))),
             Block::Code(lines) => Some(format!("```text\n{}\n```", lines.join("\n"))),
             Block::Term(term, text) => Some(format!("- **{}**: {}", escaped(term), inline(text))),
             Block::Text(text) => Some(inline(text)),
             Block::Break => None,
         })
+        .collect()
 }
 
 /// Renders a line of the sources, with links for the pages and sections that it names.

@@ -14,7 +14,9 @@ pub(super) struct Page {
     /// The name of the man page, such as `dblock-config-show`.
     pub name: String,
     pub command: Command,
-    /// What follows the options, in the markup that [`blocks`] reads.
+    /// Paragraphs that continue the help's description, in the markup that [`blocks`] reads.
+    description: String,
+    /// What follows the options in the man page, in the same markup.
     sections: String,
 }
 
@@ -32,10 +34,14 @@ impl Page {
         }
 
         let file = format!("man/sections/{}.txt", name.trim_start_matches("dblock-"));
-        sections += &fs::read_to_string(root().join(file)).unwrap_or_default();
+        let source = fs::read_to_string(root().join(file)).unwrap_or_default();
+        let (description, others) = split_off_description(&source);
+        sections += others;
+
         Self {
             name,
             command: command.clone(),
+            description: description.to_owned(),
             sections,
         }
     }
@@ -43,6 +49,10 @@ impl Page {
     /// Returns the words that start the command, such as `dblock config show`.
     pub(super) fn invocation(&self) -> &str {
         self.command.get_bin_name().unwrap_or("dblock")
+    }
+
+    pub(super) fn description(&self) -> Vec<Block<'_>> {
+        blocks(&self.description)
     }
 
     pub(super) fn blocks(&self) -> Vec<Block<'_>> {
@@ -54,6 +64,14 @@ impl Page {
             .lines()
             .filter_map(|line| line.strip_prefix("# "))
     }
+}
+
+/// Returns the text of a leading DESCRIPTION section, and the sections after it.
+fn split_off_description(source: &str) -> (&str, &str) {
+    let Some(text) = source.strip_prefix("# DESCRIPTION\n") else {
+        return ("", source);
+    };
+    text.split_at(text.find("\n# ").map_or(text.len(), |end| end + 1))
 }
 
 /// Returns a page for dblock, and one for each command.
@@ -114,6 +132,8 @@ pub(super) fn statuses_of(page: &str) -> BTreeMap<u8, &'static str> {
 pub(super) enum Block<'a> {
     /// `# TITLE`
     Title(&'a str),
+    /// `## Subheading`
+    Subheading(&'a str),
     /// Lines that begin with `$ `.
     Code(Vec<&'a str>),
     /// `term:: text`
@@ -128,6 +148,8 @@ pub(super) fn blocks(source: &str) -> Vec<Block<'_>> {
     for line in source.lines() {
         if let Some(title) = line.strip_prefix("# ") {
             blocks.push(Block::Title(title));
+        } else if let Some(heading) = line.strip_prefix("## ") {
+            blocks.push(Block::Subheading(heading));
         } else if let Some(code) = line.strip_prefix("$ ") {
             match blocks.last_mut() {
                 Some(Block::Code(lines)) => lines.push(code),
