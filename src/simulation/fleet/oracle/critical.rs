@@ -252,7 +252,7 @@ fn is_stuck(truth: &Truth<'_>, page: &Notification) -> bool {
     let has_no_grace = run.by != Starter::Cron || truth.removed_at() < page.at;
     let is_late = dues.any(is_past_grace)
         || has_no_grace
-        // alerts.md: the severity of a reminder is "that of the problem".
+        // alerts.md: the severity of a reminder is the "same as the problem".
         || truth.open_incident(page.at - 1) == Some(Severity::Critical)
         || truth.has_undeclared_edit(page.at)
         || has_interval_passed(truth, page.at)

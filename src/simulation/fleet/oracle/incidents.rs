@@ -191,8 +191,7 @@ fn lacks_its_end(truth: &Truth<'_>, beginning: &Notification, last: &Notificatio
 
 pub(super) fn check_store(scenario: &Scenario, log: &Log, violations: &mut Violations) {
     for host in 0..scenario.hosts.len() {
-        // alerts.md: "You have to resolve a store-down incident by hand if its host is gone, or if you have
-        // given the host another store URL."
+        // alerts.md: "Resolve a store-down incident by hand if its host is gone or has a new store URL."
         let has_forgotten = |from: i64, to: i64| {
             log.downtimes
                 .iter()

@@ -39,7 +39,7 @@ fn fault(truth: &Truth<'_>, run: &Run, before: &[&Run]) -> Option<&'static str> 
         return (successes.count() > 1).then_some("a wrong clock causes several extra runs");
     }
     // dblock-retire(1): the store forgets the job.
-    // schedules.md: with an interval, "the due time is the moment at which the host started the job".
+    // schedules.md: with an interval, "the due time is when the host started the job".
     let is_own_due_time =
         job.is_interval && (run.by == Starter::Terminal || truth.is_held_up_by_script(run));
     if truth.removed_at() < now || is_own_due_time {

@@ -65,7 +65,7 @@ fn check_notifications(truth: &Truth<'_>, due: &DueTime, violations: &mut Violat
     if is_lost_in_edit && !truth.has_begun(due, truth.scenario.end) {
         return;
     }
-    // upgrading-older.md: 0.2.2 "takes dblock resolve for a success", and so records no gap for a due time that was left open.
+    // upgrading-older.md: 0.2.2 "treats dblock resolve as a success", and so records no gap for a due time that was left open.
     let next_success = truth.successes().find(|run| run.life.end > due.at);
     if let Some(run) = next_success.filter(|run| truth.is_oldest_version(run.host))
         && (truth.commands("resolve")).any(|it| (due.at..run.life.end).contains(&it.at))

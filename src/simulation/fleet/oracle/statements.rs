@@ -121,12 +121,12 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
             .successes()
             .any(|run| run.life.end <= now && text.ends_with(&host_name(run.host)))
     {
-        // upgrading-older.md: 0.2.2 "takes dblock resolve for a success on a host called (resolved)".
+        // upgrading-older.md: 0.2.2 "treats dblock resolve as a success on a host called (resolved)".
         return (!truth.is_oldest_version(sent.host)).then_some("a success is made up");
     }
     let is_lost = |due: &&DueTime| {
         !truth.runs.iter().any(|run| {
-            // schedules.md: "With an interval, the due time is the moment at which the host started the job."
+            // schedules.md: "With an interval, the due time is when the host started the job."
             let is_own_due_time =
                 truth.job.is_interval && run.life.start - due.at > truth.job.period / 2 - MINUTE;
             run.is_recorded
@@ -143,7 +143,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     let is_undeclared = truth
         .edits()
         .any(|at| at < now && truth.has_undeclared_edit(at + MINUTE));
-    // upgrading.md: for an older host, "the new times of an overdue job count from its last success".
+    // upgrading-older.md: for an older host, "the new times of an overdue job count from its last success".
     let ignores_edits = truth.is_oldest_version(0) && truth.edits().any(|at| at < now);
     // The successes that a restore has lost make one gap.
     let gaps = truth.notifications.iter().filter(|it| it.event == "missed");
@@ -177,7 +177,7 @@ fn falsehood(truth: &Truth<'_>, sent: &Notification) -> Option<&'static str> {
     {
         return Some("a job that a host has just tried is called not tried");
     }
-    // upgrading-older.md: 0.2.2 "takes dblock resolve for a success", which then has no start that fits it.
+    // upgrading-older.md: 0.2.2 "treats dblock resolve as a success", which then has no start that fits it.
     let is_misled = truth.is_oldest_version(sent.host)
         && truth.has_restore_in(0..now)
         && truth.commands("resolve").any(|it| it.at < now);
@@ -245,7 +245,7 @@ fn advises_a_finished_run(truth: &Truth<'_>, sent: &Notification) -> bool {
     }
     let last_run = truth.last_run_ended_by(sent.at);
     last_run.is_some_and(|run| {
-        // operating.md: without the memory of an alert line, dblock "cannot know of the restore".
+        // operating.md: without the memory of an alert line, dblock "doesn't know about the restore".
         let is_known = !truth.is_forgotten(run.life.end, sent.at)
             || truth.knows_of_loss(sent.host, run, sent.at);
         // A wrong clock may have put the run so early that the interval has passed again.

@@ -214,7 +214,7 @@ impl Player<'_> {
                     if let (Some(run), Reply::Released(Ok(Released::Released))) =
                         (process.run, &reply)
                     {
-                        // jobs.md: a revoked run is interrupted, "whatever status the job has".
+                        // jobs.md: a revoked run is interrupted, "whatever the job's exit status".
                         let since = self.log.runs[run].life.start;
                         let mut commands = self.log.commands.iter().filter(|it| it.at >= since);
                         let job = Some(self.log.runs[run].job);
