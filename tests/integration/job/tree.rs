@@ -218,6 +218,28 @@ fn timing_leftovers_are_killed(store: &TestStore) {
     }
 }
 
+/// dblock kills the whole tree itself if the guard does not answer, and must not do so sooner.
+#[test]
+fn leftovers_that_need_sigkill_do_not_take_a_daemon_with_them() {
+    let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
+    let gate = store.gate();
+    let job = format!(
+        "setsid sh -c 'echo $$; exec sleep 60 >/dev/null 2>&1' & \
+         trap '' TERM; sleep 60 & {}; exit 3",
+        gate.wait()
+    );
+    let run = processes.mark(store.run("k"));
+    let run = run.args(["--leftovers", "kill", "--kill-after", "200ms"]);
+    let mut running = run.job(&job).start();
+    let daemon = running.job();
+
+    gate.open();
+    running.wait().code(3);
+    assert!(daemon.is_alive());
+    daemon.kill();
+    processes.assert_gone();
+}
+
 fn timing_leftovers_are_left(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let run = processes
@@ -583,9 +605,15 @@ fn such_a_member_keeps_the_lock_after_the_guard_and_the_spare_have_died() {
     with_a_member_that_cannot_be_signalled(Stop::GuardsDie);
 }
 
+#[test]
+fn such_a_member_keeps_the_lock_while_the_spare_tries_to_kill_it() {
+    with_a_member_that_cannot_be_signalled(Stop::GuardDies);
+}
+
 #[derive(Clone, Copy)]
 enum Stop {
     Signal,
+    GuardDies,
     GuardsDie,
 }
 
@@ -640,6 +668,7 @@ fn with_a_member_that_cannot_be_signalled(stop: Stop) {
     }
     match stop {
         Stop::Signal => running.signal(SIGTERM),
+        Stop::GuardDies => processes.guard(running.pid()).kill(),
         Stop::GuardsDie => {
             let guard = processes.guard(running.pid());
             processes.spare(running.pid()).kill();
@@ -669,7 +698,7 @@ fn with_a_member_that_cannot_be_signalled(stop: Stop) {
     processes.assert_gone();
     match stop {
         Stop::Signal => output.signal(SIGTERM),
-        Stop::GuardsDie => output.code(76),
+        Stop::GuardDies | Stop::GuardsDie => output.code(76),
     };
     store.assert_free("k");
 }
