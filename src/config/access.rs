@@ -9,17 +9,51 @@ use nix::unistd::{Group, User, geteuid};
 
 use crate::store::phrases::SWITCH_USER;
 
-/// Returns why a file cannot be read and, if it belongs to someone else, who can read it.
-pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
-    if error.kind() == io::ErrorKind::PermissionDenied
-        && let Some(advice) = readers(path)
-    {
-        return advice;
-    }
-    error.to_string()
+/// Who has access to a file that this user may not read.
+struct Readers {
+    /// Such as "only root may read it".
+    clause: String,
+    owner: String,
 }
 
-fn readers(path: &Path) -> Option<String> {
+impl Readers {
+    fn advice_for_secret(&self) -> String {
+        format!("{}; {}", self.clause, self.switch_user())
+    }
+
+    /// Settings are usually private by accident, as under umask 027. That is no reason to run jobs as root.
+    fn advice_for_settings(&self) -> String {
+        let for_password = if self.owner == "root" {
+            "give only the jobs' user access to it".to_owned()
+        } else {
+            self.switch_user()
+        };
+        format!(
+            "{}; make the file readable, unless it contains a password; in that case, {for_password}",
+            self.clause
+        )
+    }
+
+    fn switch_user(&self) -> String {
+        format!("{SWITCH_USER}, as in: sudo -u {} dblock status", self.owner)
+    }
+}
+
+/// Returns why a password file cannot be read and, if it belongs to someone else, who can read it.
+pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
+    readers(path, error).map_or_else(|| error.to_string(), |it| it.advice_for_secret())
+}
+
+/// Like [`why_unreadable`], for the configuration file, which need not have a secret.
+pub(super) fn why_settings_are_unreadable(path: &Path, error: &io::Error) -> String {
+    readers(path, error).map_or_else(|| error.to_string(), |it| it.advice_for_settings())
+}
+
+fn readers(path: &Path, error: &io::Error) -> Option<Readers> {
+    if error.kind() != io::ErrorKind::PermissionDenied {
+        return None;
+    }
+
     // If a directory hides the file, that directory is the obstacle.
     let (obstacle, metadata) = path
         .ancestors()
@@ -42,9 +76,10 @@ fn readers(path: &Path) -> Option<String> {
     } else {
         user.clone()
     };
-    Some(format!(
-        "only {who} may {action}; {SWITCH_USER}, as in: sudo -u {user} dblock status"
-    ))
+    Some(Readers {
+        clause: format!("only {who} may {action}"),
+        owner: user,
+    })
 }
 
 /// Returns a user as `sudo -u` takes it: the name, or `'#1000'` if there is none.

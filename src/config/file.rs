@@ -14,7 +14,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 use wildmatch::WildMatch;
 
-use super::access::why_unreadable;
+use super::access::why_settings_are_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
@@ -214,7 +214,7 @@ impl<T> FoundFile<T> {
     ) -> Result<Option<Self>, ConfigError> {
         let content = content.map_err(|error| {
             let what = format!("cannot read the configuration file {}", path.display());
-            invalid(&what, why_unreadable(path, &error))
+            invalid(&what, why_settings_are_unreadable(path, &error))
         })?;
 
         let path = path.to_owned();

@@ -573,12 +573,18 @@ fn denied_user_learns_who_may_read_the_files() {
     chown(&file, Some(65534), None).expect("another owner");
     // Without its capabilities, root is a user like any other.
     let status = "setpriv --bounding-set -all --inh-caps -all dblock status";
-    for line in [
-        format!("{status} --config $FILE"),
-        format!("DBLOCK_PASSWORD_FILE=$FILE {status} --url mysql://u@127.0.0.1:1/d"),
+    for (line, advice) in [
+        (
+            format!("{status} --config $FILE"),
+            "only nobody may read it; make the file readable, unless it contains a password",
+        ),
+        (
+            format!("DBLOCK_PASSWORD_FILE=$FILE {status} --url mysql://u@127.0.0.1:1/d"),
+            "only nobody may read it; run dblock as that user",
+        ),
     ] {
         let output = Dblock::shell(&line).env("FILE", &file).run().code(78);
-        output.one_line(&["only nobody may read it", "sudo -u nobody dblock status"]);
+        output.one_line(&[advice, "sudo -u nobody dblock status"]);
     }
 }
 

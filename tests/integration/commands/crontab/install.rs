@@ -518,7 +518,15 @@ fn file_keeps_its_owner_and_mode_and_the_store_is_tried_as_the_user_of_each_line
     host.write("with-settings", &with_settings, 0o600);
     host.install("--yes --format system with-settings")
         .code(78)
-        .one_line(&["only root may read it; give nobody access to it"]);
+        .one_line(&[
+            "only root may read it; make the file readable, unless it contains a password",
+            "in that case, give only the jobs' user access to it",
+        ]);
+    // Nor can a line of a crontab become another user.
+    chown(public_file("config.toml"), Some(1), None).expect("another owner");
+    host.install("--yes --format system with-settings")
+        .code(78)
+        .one_line(&["in that case, give nobody access to it"]);
 
     chown(public_file("locks"), Some(nobody.uid.as_raw()), None).expect("another owner");
     host.install("--yes cron.d/app").code(0);
