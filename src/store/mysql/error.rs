@@ -193,9 +193,11 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
     })
 }
 
-/// Returns advice after "access denied". The server sends that error both for a wrong password and
-/// for an unmet requirement of the account, such as TLS.
+/// Returns advice after "access denied". The server sends that error for a wrong password, for an
+/// account of another host, and for an unmet requirement of the account, such as TLS.
 fn password_advice(server: &Server, encrypted: bool) -> String {
+    const USUAL_CAUSES: &str = "check the password, and that the account exists for this host";
+
     let Some(password) = &server.password else {
         return String::new();
     };
@@ -207,7 +209,7 @@ fn password_advice(server: &Server, encrypted: bool) -> String {
         ServerAddress::Hosts(_) if !encrypted => "TLS (ssl-mode)",
         ServerAddress::Socket(_) if !encrypted => "TLS (ssl-mode=required)",
         _ if !server.tls.has_identity() => "a client certificate (ssl-cert, ssl-key)",
-        _ => return "; check the user and the password".to_owned(),
+        _ => return format!("; {USUAL_CAUSES}"),
     };
-    format!("; if the user and the password are right, the account may require {requirement}")
+    format!("; {USUAL_CAUSES}; if both are right, the account may require {requirement}")
 }
