@@ -110,7 +110,14 @@ impl Dialogue {
             ),
             Placement::Unchanged => ("Leave it to every host, or run it on one?", [leave, one]),
         };
-        self.choose(&format!("  {question}"), choices)
+
+        // The introduction uses both words, whichever question follows.
+        let unlocked = match proposal.placement {
+            Placement::OneHost | Placement::EveryHost => Placement::EveryHost,
+            Placement::Unchanged => Placement::Unchanged,
+        };
+        let synonyms = [("every", unlocked), ("skip", unlocked)];
+        self.choose_with_synonyms(&format!("  {question}"), choices, &synonyms)
     }
 
     /// Shows the suggested replacement for a job's line, unwrapped so that it can be copied.
@@ -157,10 +164,12 @@ impl Dialogue {
     pub(super) fn introduce(self) {
         self.blank_line();
         self.say("a converted job may run on another host each time");
-        self.say(
-            "so skip a job that backs up or cleans this host's own files: it has to run on every host, \
-             which '# dblock: skip' above it ensures",
-        );
+        self.say("a job that backs up or cleans this host's own files has to run on every host");
+        if self.asks {
+            self.say("for such a job, answer 'every'; dblock then marks it with '# dblock: skip'");
+        } else {
+            self.say("put '# dblock: skip' above such a job");
+        }
         self.say("jobs that pass files to each other need the same host: prefer one with the line DBLOCK_PREFER=HOST");
     }
 
@@ -301,6 +310,16 @@ impl Dialogue {
         question: &str,
         choices: [Choice<T>; 2],
     ) -> Result<T, Error> {
+        self.choose_with_synonyms(question, choices, &[])
+    }
+
+    /// Like [`Self::choose`], but also accepts some words that the prompt does not show.
+    fn choose_with_synonyms<T: Copy>(
+        self,
+        question: &str,
+        choices: [Choice<T>; 2],
+        synonyms: &[Choice<T>],
+    ) -> Result<T, Error> {
         let [(proposed, proposed_value), (other, _)] = choices;
         if !self.asks {
             return Ok(proposed_value);
@@ -308,7 +327,8 @@ impl Dialogue {
 
         let prompt = format!("{question} [{}/{other}] ", proposed.to_uppercase());
         let help = format!("  Type {proposed} or {other}, or press Enter for {proposed}: ");
-        Self::read_choice(&prompt, &help, choices, Some(proposed_value))
+        let accepted = [&choices, synonyms].concat();
+        Self::read_choice(&prompt, &help, &accepted, Some(proposed_value))
     }
 
     /// Asks a question that has no default, so Enter alone is not accepted.
@@ -316,13 +336,13 @@ impl Dialogue {
         let [(first, _), (second, _)] = choices;
         let prompt = format!("{question} [{first}/{second}] ");
         let help = format!("  dblock cannot know that. Type {first} or {second}: ");
-        Self::read_choice(&prompt, &help, choices, None)
+        Self::read_choice(&prompt, &help, &choices, None)
     }
 
     fn read_choice<T: Copy>(
         question: &str,
         help: &str,
-        choices: [Choice<T>; 2],
+        choices: &[Choice<T>],
         default: Option<T>,
     ) -> Result<T, Error> {
         Self::read_answer(question, help, |answer| {

@@ -36,7 +36,7 @@ fn exceptions(answer: &str, count: usize) -> Option<Vec<usize>> {
     if "one".starts_with(answer) {
         return Some(Vec::new());
     }
-    if "every".starts_with(answer) {
+    if "every".starts_with(answer) || "skip".starts_with(answer) {
         return Some(Vec::from_iter(1..=count));
     }
 
@@ -61,6 +61,7 @@ mod tests {
     fn an_answer_names_exceptions_or_is_asked_for_again() {
         assert_eq!(exceptions("", 3), Some(vec![]));
         assert_eq!(exceptions("e", 3), Some(vec![1, 2, 3]));
+        assert_eq!(exceptions("skip", 3), Some(vec![1, 2, 3]));
         assert_eq!(exceptions("5, 1-3", 5), Some(vec![5, 1, 2, 3]));
         for slip in ["0", "4", "3-1", "no", "one 2", "2.3"] {
             assert_eq!(exceptions(slip, 3), None, "{slip}");

@@ -31,6 +31,24 @@ fn install_asks_once_about_plain_jobs_and_keeps_no_output_that_is_redirected() {
 }
 
 #[test]
+fn each_word_of_the_introduction_is_an_answer() {
+    for (job, question) in [
+        ("/opt/a", "[ONE/every] "),
+        ("/opt/a $(hostname)", "[LEAVE/one] "),
+    ] {
+        for word in ["every", "skip"] {
+            let line = format!("{NIGHTLY}{job}\n");
+            let host = Host::new(&line);
+            let mut terminal = host.type_in("dblock crontab --install");
+            terminal.expect("answer 'every'");
+
+            assert_eq!(answer(terminal, &[(question, word), (INSTALL, "")]), 0);
+            assert_eq!(host.read("installed"), format!("# dblock: skip\n{line}"));
+        }
+    }
+}
+
+#[test]
 fn enter_does_not_take_a_lock_off() {
     let locked = crontab(&[], &format!("{NIGHTLY}/opt/a\n")).code(0);
     let text = format!("# dblock: skip\n{}", locked.text());
