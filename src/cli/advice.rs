@@ -4,6 +4,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::values::DURATION_NAMES;
 use crate::durations::advice_on_months;
+use crate::system::guides::guide;
 
 /// What somebody wants who types a command of another program.
 struct Intent {
@@ -117,9 +118,13 @@ const HARMLESS: &str = "status history metrics check doctor config show completi
 fn answer_to(word: &str) -> Option<String> {
     let Intent { answer, task, .. } = INTENTS.iter().find(|intent| intent.has_word(word))?;
     Some(match task {
-        Some(task) => format!("{answer}; docs/tasks.md has more under \"{task}\""),
+        Some(task) => with_task(answer, task),
         None => (*answer).to_owned(),
     })
+}
+
+fn with_task(answer: &str, task: &str) -> String {
+    format!("{answer}; see \"{task}\" in {}", guide!("tasks"))
 }
 
 /// Returns whether a command that is spelt like a word may be suggested for it. One that changes
@@ -159,7 +164,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "without --install, it only prints the result: 'crontab -l | dblock crontab'".to_owned()
         }
         (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
-            format!("let a job fail on purpose; docs/tasks.md has more under \"{TEST_ALERT}\"")
+            with_task("let a job fail on purpose", TEST_ALERT)
         }
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
             "the key goes after --key: dblock acquire --key KEY".to_owned()

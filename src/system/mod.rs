@@ -11,6 +11,7 @@ pub mod errors;
 pub(crate) mod files;
 pub(crate) mod fork;
 pub(crate) mod group;
+pub(crate) mod guides;
 pub(crate) mod kernel;
 pub(crate) mod keyboard;
 pub(crate) mod moment;

@@ -82,6 +82,35 @@ fn each_page_that_a_man_page_or_a_release_names_is_there() {
     }
 }
 
+/// Returns the lines of the Rust files below a folder, without those that are comments.
+fn code_in(folder: &Path) -> Vec<String> {
+    let mut lines = Vec::new();
+    for path in files_in(folder) {
+        if path.is_dir() {
+            lines.extend(code_in(&path));
+        } else if path.extension().is_some_and(|end| end == "rs") {
+            let text = fs::read_to_string(path).expect("text");
+            let code = text.lines().filter(|it| !it.trim_start().starts_with("//"));
+            lines.extend(code.map(str::to_owned));
+        }
+    }
+    lines
+}
+
+/// The reader of an alert has no clone, so a bare `docs/tasks.md` leads nowhere.
+#[test]
+fn a_message_names_a_guide_by_its_full_path() {
+    for line in code_in(&root().join("src")) {
+        let is_bare = line.replace("/docs/", "").contains("docs/");
+        assert!(!is_bare, "use guide!: {line}");
+
+        if let Some((_, rest)) = line.split_once("guide!(\"") {
+            let (name, _) = rest.split_once('"').expect("a name");
+            assert!(root().join(format!("docs/{name}.md")).exists(), "{line}");
+        }
+    }
+}
+
 #[test]
 fn the_first_crontab_entry_of_each_page_is_the_standard_one() {
     let is_entry = |line: &&str| {

@@ -27,6 +27,7 @@ use crate::store::phrases::{self, ShellAdvice};
 use crate::store::{self, Feature, Requirement, Store, retry};
 use crate::system::files::expand_home;
 use crate::system::fork;
+use crate::system::guides::guide;
 
 /// The first version that has all options of a converted line, and understands a declaration.
 const OLDEST: [u8; 3] = [0, 2, 1];
@@ -36,8 +37,10 @@ const RUNS: u32 = 1000;
 
 /// The end of each message that says that cron does not pass variables on. dblock cannot tell which
 /// program will run a crontab.
-pub(super) const NOT_ONLY_CRON: &str =
-    "that holds for cron, not for supercronic: see docs/deploying.md";
+pub(super) const NOT_ONLY_CRON: &str = concat!(
+    "this does not apply to supercronic: see ",
+    guide!("deploying")
+);
 
 /// The settings that cron finds name no store. [`with_advice_for_cron`] adds the remedy.
 #[derive(Debug, thiserror::Error)]

@@ -13,6 +13,7 @@ use crate::store::{
     CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE, phrases,
 };
 use crate::system::clock;
+use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 
 /// How many times to read a clock. The fastest reading is the most exact.
@@ -273,7 +274,11 @@ fn watched_trial(
                 endpoint,
                 "see the other findings;\n\
                  'dblock init --print-sql' prints the tables and the privileges",
-                "see the other findings; docs/stores.md says what the store needs",
+                concat!(
+                    "see the other findings;\n",
+                    guide!("stores"),
+                    " says what the store needs"
+                ),
             ),
         )),
     }

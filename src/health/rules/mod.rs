@@ -17,6 +17,7 @@ use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::{plain, rough};
 use crate::records::journal::Missed;
 use crate::schedule::{Mismatch, ScheduleState, is_usual};
+use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 use crate::system::signals;
 
@@ -294,7 +295,7 @@ fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
             "; {} is preferred, so it gets the next run too",
             plain(host)
         );
-        let task = NextStep::Sentence("see \"One host is broken\" in docs/tasks.md".to_owned());
+        let task = NextStep::Sentence(format!("see \"One host is broken\" in {}", guide!("tasks")));
         diagnosis = diagnosis.and(FollowUp::new("or", "if it fails only there", task));
     }
     Some(diagnosis)

@@ -10,6 +10,7 @@ use crate::store::StoreError::{
 };
 use crate::store::net::{self, Server};
 use crate::store::phrases;
+use crate::system::guides::guide;
 
 /// The server's words (`|` between alternatives), the kind of error, and dblock's message.
 type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
@@ -29,7 +30,7 @@ const MEANINGS: &[KnownRefusal] = &[
     ("NOAUTH", Denied, phrases::ASKS_FOR_PASSWORD),
     ("WRONGPASS", Denied, "refuses the user or the password: see 'dblock config show'"),
     ("NOPERM|ACL failure|user executing the script", Denied,
-        "denies the account a command or a key: run the ACL SETUSER of docs/stores.md"),
+        concat!("denies the account a command or a key: run the ACL SETUSER command in ", guide!("stores"))),
     ("MOVED|ASK |CROSSSLOT|CLUSTERDOWN|cluster mode", Denied,
         "belongs to a Redis Cluster, which dblock does not support: use a single server"),
     ("DB index", Denied, "has no database with this number: correct the URL"),

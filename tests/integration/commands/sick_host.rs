@@ -93,6 +93,7 @@ fn a_page_has_the_masked_command_the_next_due_time_and_the_preference() {
         "next due 04:00",
         "web-1 is preferred",
         task,
+        "/usr/share/doc/dblock/docs/tasks.md",
     ] {
         assert!(page.contains(words), "{words}: {page}");
     }
