@@ -46,6 +46,20 @@ pub(super) const SWITCH_USER_OR_NAME_HOST: &str =
 pub(super) const USE_PASSWORD_OR_SWITCH_USER: &str =
     "use an account with a password, or run dblock as that user through the socket";
 
+/// The advice for a locked account, and its longer forms. A move to another database ends by locking
+/// the old account. If a host with the old URL unlocks it, each job runs once in each store.
+const CHECK_URL_IS_CURRENT: &str = "first check that the URL is still current";
+pub(super) const CHECK_URL_OR_UNLOCK: &str = "first check that the URL is still current, because after \
+    a move the old account must stay locked; if the URL is right, make sure the account has a \
+    password, and unlock it with ALTER USER ... ACCOUNT UNLOCK";
+pub(super) const CHECK_URL_OR_ALLOW_LOGIN: &str = "first check that the URL is still current, because \
+    after a move the old role must stay locked out; if the URL is right, let the role log in with \
+    ALTER ROLE ... LOGIN";
+
+pub(crate) fn is_locked_account(error: &StoreError) -> bool {
+    matches!(error, StoreError::Denied(text) if text.contains(CHECK_URL_IS_CURRENT))
+}
+
 /// Advice that a person at a shell can follow, but a line of a crontab cannot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ShellAdvice {
@@ -115,5 +129,8 @@ mod tests {
             assert_eq!(found, Some(expected), "{text}");
         }
         assert!(advises_init(RUN_INIT_TO_UPGRADE));
+        for text in [CHECK_URL_OR_UNLOCK, CHECK_URL_OR_ALLOW_LOGIN] {
+            assert!(is_locked_account(&StoreError::Denied(text.to_owned())));
+        }
     }
 }

@@ -134,12 +134,7 @@ pub(super) fn visit(
                 "login",
                 error.to_string(),
                 "no lock can be acquired",
-                advice(
-                    endpoint,
-                    "check the account with 'dblock config show'; if it lacks its privileges, an \
-                     administrator has to run the statements of 'dblock init --print-sql'",
-                    "check the URL and the account with 'dblock config show'",
-                ),
+                advice_for_login(endpoint, &error),
             ));
             is_usable = false;
         }
@@ -175,6 +170,18 @@ fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'
     } else {
         other
     }
+}
+
+fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str {
+    if phrases::is_locked_account(error) {
+        return "first check that the URL is still current: see 'dblock config show'";
+    }
+    advice(
+        endpoint,
+        "check the account with 'dblock config show'; if it lacks its privileges, an \
+         administrator has to run the statements of 'dblock init --print-sql'",
+        "check the URL and the account with 'dblock config show'",
+    )
 }
 
 fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(), StoreError> {

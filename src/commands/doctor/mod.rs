@@ -23,7 +23,19 @@ use crate::output;
 use crate::store::{Finding, GROWTH, Severity, TRIMMING};
 use crate::views;
 
-pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
+pub(super) fn doctor(session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
+    let console = session.console;
+    let hiding = settings::hiding(session.sources.file()?.path());
+
+    // There is no table if the file names no store, or one that is gone. The hidden file may have the right one.
+    let result = examine(session, args);
+    if let (Err(_), Some(hiding)) = (&result, hiding) {
+        console.notice(&format_args!("the settings were {hiding}"));
+    }
+    result
+}
+
+fn examine(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     // Run the test job first, because it forks, and no thread may exist yet.
     let this_host = trial_job::finding();
 

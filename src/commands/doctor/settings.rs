@@ -1,12 +1,12 @@
-//! The findings about the configuration file. They are warnings, because scripts rely on the exit
-//! status, which has never depended on them.
+//! The findings about the configuration file. They are at most warnings, because scripts rely on
+//! the exit status, which has never depended on them.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::commands::settings_check::refusals_for_all_keys;
-use crate::config::{ConfigError, Sources};
+use crate::config::{ConfigError, SYSTEM_FILE, Sources};
 use crate::store::Finding;
 use crate::system::shell::quote;
 
@@ -14,7 +14,8 @@ const SETTINGS: &str = "settings";
 
 pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
     let file = sources.file()?;
-    let mut findings = Vec::from_iter(open_to_everybody(file.path()));
+    let mut findings = Vec::from_iter(file_in_use(file.path()));
+    findings.extend(open_to_everybody(file.path()));
 
     for why in refusals_for_all_keys(sources) {
         findings.push(Finding::warning(
@@ -25,6 +26,26 @@ pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
         ));
     }
     Ok(findings)
+}
+
+fn file_in_use(path: &Path) -> Option<Finding> {
+    if path.as_os_str().is_empty() {
+        return None;
+    }
+
+    let seen = hiding(path).unwrap_or_else(|| format!("read from {}", path.display()));
+    Some(Finding::fine(SETTINGS, seen))
+}
+
+/// Says that a file was read in place of the one for all users, if that exists too.
+pub(super) fn hiding(path: &Path) -> Option<String> {
+    let system_file = fs::canonicalize(SYSTEM_FILE).ok()?;
+    if fs::canonicalize(path).ok()? == system_file {
+        return None;
+    }
+
+    let path = path.display();
+    Some(format!("read from {path}, so {SYSTEM_FILE} is ignored"))
 }
 
 fn open_to_everybody(path: &Path) -> Option<Finding> {

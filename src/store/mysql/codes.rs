@@ -87,7 +87,9 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         1698 => Denied
             .with(phrases::USE_PASSWORD_OR_SWITCH_USER),
         1820 | 1862 => Denied.with("set a new password with ALTER USER"),
-        3118 | 3955 | 4151 => Denied.with("unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
+        3118 | 4151 => Denied.with(phrases::CHECK_URL_OR_UNLOCK),
+        // The server has locked the account by itself, after too many failed logins.
+        3955 => Denied.with("correct the password, and unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
         3159 => Denied.with("set ssl-mode=required"),
         4150 => Denied.with("correct the password, and unblock the account with FLUSH PRIVILEGES"),
         4501 => Denied.with("use MySQL Router's read-write port, which is 6446 by default"),

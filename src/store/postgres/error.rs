@@ -162,6 +162,7 @@ const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08", "", Meaning::Gone, SEE_POOL),
     ("25006", "", Meaning::ReadOnly, "name the primary in the URL, or list all hosts"),
     ("28P01", "", Meaning::Denied, LOGIN),
+    ("28", "not permitted to log in", Meaning::Denied, phrases::CHECK_URL_OR_ALLOW_LOGIN),
     ("28", "role \"", Meaning::Denied, "name another user, or see 'dblock init --print-sql'"),
     ("28", "Peer", Meaning::Denied, phrases::SWITCH_USER_OR_NAME_HOST),
     ("28", "certificate", Meaning::Denied, "set sslcert and sslkey to those of this user"),

@@ -12,8 +12,9 @@ use crate::support::mysql_proxy::{Backend, MysqlProxy, Upstream};
 use crate::support::ports::free_port;
 use crate::support::pty::{DASH, Terminal};
 use crate::support::server::Server;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
 
 pub(crate) fn doctor(url: &str) -> Dblock {
     Dblock::unconfigured()
@@ -648,4 +649,65 @@ fn a_finding_is_wrapped_on_a_terminal_and_stays_one_line_in_a_pipe() {
     let piped = store.dblock().arg("doctor").run().code(0);
     let is_whole = |line: &str| line.contains("latency") && line.ends_with("per call is 9s");
     assert!(piped.text().lines().any(is_whole), "{piped:?}");
+}
+
+/// The last step of a move locks the old account, and a forgotten host must not undo that.
+#[test]
+fn a_locked_account_raises_doubts_about_the_url_first() {
+    const ADVICE: &str = "first check that the URL is still current";
+    let server = Server::shared();
+    let database = Database::new(server);
+    server.execute(&format!("ALTER USER {} ACCOUNT LOCK", database.user()));
+
+    let output = doctor(&database.url()).run().code(78);
+    let json: serde_json::Value = serde_json::from_str(output.text()).expect("JSON");
+    let text = |name: &str| json[0][name].as_str().expect("a text");
+    let (_, afterwards) = text("seen").split_once(ADVICE).expect("the advice");
+    assert!(afterwards.contains("ACCOUNT UNLOCK"), "{json}");
+    assert!(text("remedy").starts_with(ADVICE), "{json}");
+}
+
+#[test]
+fn the_file_that_was_read_is_named() {
+    let store = TestStore::embedded();
+    let settings = store.file("config.toml");
+    std::fs::write(&settings, "").expect("a file");
+
+    let call = store.shell("dblock doctor --json");
+    let found = findings(call.env("DBLOCK_CONFIG", &settings), 0);
+    let seen = format!("read from {}", settings.display());
+    let expected = ("settings".to_owned(), "ok".to_owned(), seen);
+    assert!(found.contains(&expected), "{found:?}");
+}
+
+#[test]
+fn a_file_that_hides_the_one_in_etc_is_named_even_if_it_has_no_store() {
+    const HOST: &str = r#"
+        set -e
+        mount -t tmpfs none /etc
+        mkdir -p /etc/dblock ~/.config/dblock
+        echo "url = 'sqlite:$HOME/shared.db'" >/etc/dblock/config.toml
+        echo "$1" >~/.config/dblock/config.toml
+        dblock doctor --json"#;
+    const HIDES: &str = "/.config/dblock/config.toml, so /etc/dblock/config.toml is ignored";
+
+    if !nix::unistd::geteuid().is_root() {
+        return skipped("only root can mount");
+    }
+    let home = cleanup::directory();
+    let with_own_file = |text: &str| {
+        Dblock::shell(r#"unshare --mount sh -c "$HOST" sh "$TEXT""#)
+            .env("HOME", home.path())
+            .env("HOST", HOST)
+            .env("TEXT", text)
+    };
+
+    let url = format!("url = 'sqlite:{}/own.db'", home.path().display());
+    let found = findings(with_own_file(&url), 0);
+    let is_named =
+        |(_, severity, seen): &(_, String, String)| severity == "ok" && seen.ends_with(HIDES);
+    assert!(found.iter().any(is_named), "{found:?}");
+
+    let without_store = with_own_file("history = false").run().code(78);
+    without_store.says(&[HIDES, "no store is configured"]);
 }

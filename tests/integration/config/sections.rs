@@ -57,7 +57,7 @@ fn the_doctor_and_the_check_agree_with_run_and_keep_their_status() {
 
         let by_doctor = findings(call("dblock doctor --json"), 0)
             .into_iter()
-            .filter(|(check, ..)| check == "settings")
+            .filter(|(check, severity, _)| check == "settings" && severity != "ok")
             .map(|(.., seen)| seen);
         let check = format!(
             "dblock crontab --check --strict --verbose {}",

@@ -189,7 +189,9 @@ fn move_store(old: TestStore<'static>, new_url: &str, copy: &str) {
 
     // A host that has kept the old URL.
     for command in [unblock, INVOICES, "dblock doctor"] {
-        host.call(command).run().code(78);
+        let output = host.call(command).run().code(78);
+        let said = format!("{}{}", output.text(), output.stderr_text());
+        assert!(said.contains("the URL is still current"), "{said}");
     }
     // It may have given up by now. Until it is reaped, its pid stays its own.
     waiter.signal(Signal::SIGTERM);
