@@ -179,7 +179,7 @@ fn maintenance_alert(planned: Diagnosis, facts: Facts<'_>, causes: Causes<'_>) -
         alert.diagnosis.headline += ", and its last run was interrupted";
         alert.severity = AlertSeverity::Critical;
     } else if facts.has_failed() {
-        alert.diagnosis.headline += ", and its last run has failed";
+        alert.diagnosis.headline += ", and its last run failed";
         alert.severity = AlertSeverity::Critical;
     }
     alert

@@ -51,5 +51,7 @@ pub(super) fn alternates(entry: &LedgerEntry, kind: DiagnosisKind, now: StoreTim
 
 pub(super) fn describe(entry: &LedgerEntry) -> String {
     let needed = rough(entry.stability_needed());
-    format!("the trouble comes and goes, so it counts as over after {needed} without any")
+    format!(
+        "the problem comes and goes, so it counts as over only after {needed} without a recurrence"
+    )
 }

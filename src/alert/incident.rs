@@ -254,7 +254,7 @@ impl Incident<'_> {
         if flapping::is_flapping(&self.entry) {
             let since = self.facts.time(stable_since);
             let flaps = flapping::describe(&self.entry);
-            let headline = format!("it has been well since {since}, but {flaps}");
+            let headline = format!("it has been healthy since {since}, but {flaps}");
             let diagnosis = self.see_status(kind, &headline).warning_if(is_warning);
             self.remind_if_due(Alert::new(diagnosis));
         }
@@ -275,7 +275,7 @@ impl Incident<'_> {
             return;
         };
 
-        let headline = "that is over, but the message about it may not have arrived";
+        let headline = "the problem is over, but the alert about it may not have arrived";
         self.notifications.push(Notification::Trouble(Alert {
             severity: AlertSeverity::Warning,
             ..Alert::new(self.see_status(kind, headline))

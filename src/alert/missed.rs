@@ -93,7 +93,7 @@ impl NewGap {
             incident.entry.set_sent_at(incident.now);
             incident.entry.note_stable(self.ended);
             if !flapping::is_stable(&incident.entry, incident.now) {
-                diagnosis.headline += "; while that goes on, it is summed up once a day";
+                diagnosis.headline += "; while this continues, you will get a summary once a day";
             }
         }
 

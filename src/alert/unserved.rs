@@ -115,12 +115,12 @@ fn skipped_by_long_run(facts: Facts<'_>, entry: &LedgerEntry) -> Option<(StoreTi
     }
 
     let headline = format!(
-        "it had no run for {}, because the run before was still going until {}. \
-         This is said at most once a week",
+        "the run due at {} was skipped, because the previous run lasted until {}. This is reported \
+         at most once a week",
         facts.time(due),
         facts.time(schedule.overrun()?.ended)
     );
-    let step = "make the job faster, or start it less often; if it may take that long, give its line \
-                a --timeout that says so";
+    let step = "make the job faster, or start it less often; if such long runs are normal, give it \
+                a --timeout that allows for them";
     Some((due, Diagnosis::new(DiagnosisKind::Missed, &headline, step)))
 }

@@ -282,8 +282,8 @@ fn advice_after_fault(key: &Key, refused_start: &RefusedStart<'_>, is_outage: bo
         refused_start.command,
     ) {
         Some(line) if is_outage => format!(
-            "; if '{status}' shows that no other host has run it, then as {user} export any \
-             variables that the job needs, and run this once that is fixed: {line}"
+            "; once this is fixed, check with '{status}' that no other host has run it; then, as \
+             {user}, export any variables that the job needs and run: {line}"
         ),
         _ => format!("; '{status}' on another host shows whether it has run"),
     }

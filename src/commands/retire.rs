@@ -69,7 +69,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if let Some(gap) = unreported_gap {
         let times = missed_times(gap, clock::host_time());
         console.advise(&format_args!(
-            "no alert will tell of its missed due times any more; most recently, it had no success {times}"
+            "you will no longer be alerted about its missed runs; most recently, it had no success {times}"
         ));
     }
     advise_of_run_in_progress(&mut session, key);

@@ -18,7 +18,7 @@ const ROWS: u32 = 100;
 pub(super) fn warn_if_shortened(key: &Key, settings: &Settings, console: Console) {
     if let Some(job) = running_job_that_begins_with(key, settings) {
         console.warn(&format_args!(
-            "warning: \"{key}\" is another lock than \"{job}\", so this command does not wait \
+            "warning: \"{key}\" is not the same lock as \"{job}\", so this command does not wait \
              for that job, which is running"
         ));
     }

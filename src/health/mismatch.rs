@@ -187,7 +187,7 @@ pub(crate) fn dropped(
         Warning::Suspicion(suspected) => {
             let (problem, step) = suspicion(suspected);
             return Some(format!(
-                "\"{key}\" did not run here: {problem}; {step}. This is said only once"
+                "\"{key}\" did not run here: {problem}; {step}. This is reported only once"
             ));
         }
     };

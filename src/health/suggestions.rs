@@ -166,7 +166,7 @@ impl<'a> Rerun<'a> {
             && !facts.is_held()
         {
             let step = format!(
-                "look at what the job had done on {host}; with --at-most-once, no host runs it again"
+                "check how far the job got on {host}; with --at-most-once, no host runs it again"
             );
             return with_choices(facts, Diagnosis::new(kind, headline, &step), self.who);
         }

@@ -227,7 +227,7 @@ impl Outage {
     pub(in crate::alert) fn describe(&self, now: HostTime) -> String {
         let from = moment_in_zone(self.noticed, now);
         let to = moment_in_zone(self.ended, now);
-        format!("the store was away from about {from} to {to}")
+        format!("the store was down from about {from} to {to}")
     }
 }
 

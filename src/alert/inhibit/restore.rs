@@ -142,7 +142,7 @@ impl Restore<'_> {
         {
             let due = state.job.next_due(success.at);
             headline += &format!(
-                "; nobody knows whether it has run since, as it was due to at {}",
+                "; it was due again at {}, and nobody knows whether it ran",
                 facts.time(due)
             );
         }
@@ -167,7 +167,7 @@ impl Restore<'_> {
 
         let times = missed_times(gap, facts.now);
         let headline = format!(
-            "{}. It runs again, and the store has no success {times}",
+            "{}. It is working again, but the store shows no success {times}",
             self.describe(facts)
         );
         Some(Diagnosis::new(DiagnosisKind::Missed, &headline, QUESTION))

@@ -40,8 +40,8 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
     let line = match &put_off[..] {
         [] => return,
         [(due, state)] if only_key.is_some() => format!(
-            "its run of {} is only put off: a host that still waits starts it when the block ends; to drop it, block with --for {}, \
-             or run '{} --reason TEXT' once it is due",
+            "the run due at {} is only postponed: a waiting host will start it when the block \
+             ends; to drop it, block with --for {}, or run '{} --reason TEXT' once it is due",
             moment_in_zone(*due, state.job.now),
             duration_word(length_that_drops(*due, state)),
             on_key("resolve", state.job.key())
@@ -52,7 +52,8 @@ pub(super) fn report(session: &mut Session, keys: &[&Key], length: Option<Durati
                 .map(|(due, state)| name_of_run(*due, state))
                 .collect();
             format!(
-                "these runs are only put off, and hosts that still wait start them when the block ends: {}; to drop one, run '{}' once it is due",
+                "these runs are only postponed, and waiting hosts will start them when the block \
+                 ends: {}; to drop one, run '{}' once it is due",
                 some_of(&names),
                 Suggester::current().command("resolve KEY --reason TEXT")
             )

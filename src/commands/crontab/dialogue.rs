@@ -12,8 +12,8 @@ use crate::output::{self, Console, duration_word};
 /// How far the text about a job is indented.
 const INDENT: usize = 2;
 
-const INTERRUPTIONS: &str = "a job that is interrupted, as when its host dies, runs again all the same; \
-    '# dblock: --at-most-once' above it prevents that, and so gives up the failover";
+const INTERRUPTIONS: &str = "an interrupted job is always restarted, for example if its host dies. \
+    To prevent that, and give up failover, put '# dblock: --at-most-once' above it";
 
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {
@@ -105,10 +105,13 @@ impl Dialogue {
             Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
             Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
             Placement::Unchanged if proposal.line_instead.is_some() => (
-                "Leave it to every host, or take that line for one?",
+                "Leave it on every host, or use the line above to run it on one?",
                 [leave, one],
             ),
-            Placement::Unchanged => ("Leave it to every host, or run it on one?", [leave, one]),
+            Placement::Unchanged => (
+                "Leave it running on every host, or run it on one?",
+                [leave, one],
+            ),
         };
 
         // The introduction uses both words, whichever question follows.
@@ -124,7 +127,10 @@ impl Dialogue {
     fn show_line(self, proposal: &Proposal, line: &str) {
         let mut reminders = Vec::new();
         if proposal.can_be_marked {
-            reminders.push("a line that is left gets the comment '# dblock: skip'; remove that if you write this one later");
+            reminders.push(
+                "a job that you leave as it is gets the comment '# dblock: skip'; \
+                 remove the comment if you switch to this line later",
+            );
         }
         if line.contains("***") {
             reminders.push("write the password in place of ***");
@@ -163,25 +169,28 @@ impl Dialogue {
     /// Says what dblock cannot know about a job, before the user decides.
     pub(super) fn introduce(self) {
         self.blank_line();
-        self.say("a converted job may run on another host each time");
+        self.say("a converted job may run on a different host each time");
         self.say("a job that backs up or cleans this host's own files has to run on every host");
         if self.asks {
             self.say("for such a job, answer 'every'; dblock then marks it with '# dblock: skip'");
         } else {
             self.say("put '# dblock: skip' above such a job");
         }
-        self.say("jobs that pass files to each other need the same host: prefer one with the line DBLOCK_PREFER=HOST");
+        self.say(
+            "jobs that pass files to each other need the same host: choose it with the line \
+             DBLOCK_PREFER=HOST",
+        );
     }
 
     /// Returns whether all jobs shall prefer a host.
     pub(super) fn wants_to_prefer(self, host: &str) -> Result<bool, Error> {
         self.blank_line();
         self.say(
-            "all jobs can stay on one host while that is up, as they did under cron; the other hosts need \
-             the same line for that",
+            "all jobs can stay on one host as long as it is up, as they did under cron. This adds \
+             a DBLOCK_PREFER line, which the other hosts need too",
         );
         self.say(
-            "but if a job fails only on that host, as after a bad deployment, each of its runs fails \
+            "but if a job fails only on that host, say after a bad deployment, it keeps failing \
              until you step in",
         );
         self.choose(&format!("Prefer {host}?"), [("yes", true), ("no", false)])
@@ -192,8 +201,8 @@ impl Dialogue {
         let ttl = duration_word(LONG_TTL);
         self.blank_line();
         self.say(&format!(
-            "with the default --ttl, a restart of the database kills a running job; --ttl {ttl} outlasts that, \
-             but the next host then takes over from a dead one after up to {ttl}"
+            "with the default --ttl, a database restart kills a running job. With --ttl {ttl} the \
+             job survives, but failover from a dead host takes up to {ttl}"
         ));
         let question = format!("Use --ttl {ttl} for jobs that are due hourly or less often?");
         self.choose(&question, [("yes", true), ("no", false)])
@@ -203,9 +212,9 @@ impl Dialogue {
     pub(super) fn wants_to_keep_output(self) -> Result<bool, Error> {
         self.blank_line();
         self.say(
-            "with --keep-output, 'dblock status' shows why a job has failed: the store keeps the last \
-             4 KiB of its output. Everyone who can read the store's history or gets the alerts can \
-             then read that output, with any secret in it",
+            "with --keep-output, 'dblock status' shows why a job has failed: the store keeps the \
+             last 4 KiB of its output. Everyone who can read the store's history or gets the \
+             alerts can then read that output, including any secrets in it",
         );
         self.choose(
             "Keep the output of failed jobs?",
@@ -233,8 +242,9 @@ impl Dialogue {
             "{why}, so cron mails nothing, and a line for 'dblock alert' would reach nobody"
         ));
         self.say(
-            "to hear when a job fails or is missed, add the line '*/5 * * * * dblock alert' with \
-             MAILTO=ADDRESS above it, or with a --command that sends the messages: see 'man dblock-alert'",
+            "to be alerted when a job fails or is missed, add the line '*/5 * * * * dblock alert' \
+             with MAILTO=ADDRESS above it, or with a --command that sends the messages: \
+             see 'man dblock-alert'",
         );
     }
 
@@ -263,7 +273,7 @@ impl Dialogue {
     pub(super) fn wants_reruns(self) -> Result<bool, Error> {
         self.blank_line();
         if !self.asks {
-            self.say("a job that fails is not run again before its next time (--tries 1)");
+            self.say("a job that fails is not retried before its next due time (--tries 1)");
             self.say(INTERRUPTIONS);
             return Ok(false);
         }
@@ -335,7 +345,7 @@ impl Dialogue {
     pub(super) fn insist<T: Copy>(question: &str, choices: [Choice<T>; 2]) -> Result<T, Error> {
         let [(first, _), (second, _)] = choices;
         let prompt = format!("{question} [{first}/{second}] ");
-        let help = format!("  dblock cannot know that. Type {first} or {second}: ");
+        let help = format!("  dblock cannot tell. Type {first} or {second}: ");
         Self::read_choice(&prompt, &help, &choices, None)
     }
 

@@ -156,7 +156,7 @@ fn install_at(
         installer.wrap_jobs()?
     };
     if !args.yes && !output::can_ask() {
-        let why = "there is no terminal to ask in; use --yes to take the proposals";
+        let why = "there is no terminal to ask for confirmation; use --yes to accept the proposals";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
 

@@ -109,11 +109,11 @@ impl Installer<'_> {
         {
             let host = &earlier.host;
             self.dialogue.say(&format!(
-                "this crontab has been converted on {host}, so dblock proposes the same"
+                "this crontab was already converted on {host}, so dblock proposes the same changes"
             ));
             let plan = self.plan(proposals.clone(), options, &proposed, Some(earlier))?;
 
-            let question = format!("Install it as on {host}?");
+            let question = format!("Install it the same way as on {host}?");
             let unlocks_a_job = self.table.has_job_to_unlock();
             if self.dialogue.wants_to_install(&question, unlocks_a_job)? {
                 return Ok(Plan {
@@ -147,8 +147,8 @@ impl Installer<'_> {
     ) -> Result<Plan, Error> {
         self.dialogue.blank_line();
         self.dialogue.say(&format!(
-            "dblock takes the answers given on {} about which of these jobs run on one host; \
-             to answer anew, leave out --yes",
+            "dblock reuses the answers given on {} about which of these jobs run on one host; to \
+             answer again, leave out --yes",
             earlier.host
         ));
 
@@ -344,9 +344,9 @@ impl Installer<'_> {
             [] => {}
             [line] => self
                 .dialogue
-                .say(&format!("line {line} goes on running on every host")),
+                .say(&format!("line {line} keeps running on every host")),
             lines => self.dialogue.say(&format!(
-                "lines {} go on running on every host",
+                "lines {} keep running on every host",
                 some_of(lines)
             )),
         }
@@ -558,10 +558,14 @@ impl Installer<'_> {
         if !is_open {
             clauses.push(declare::remedy(key_doubt, job, self.name));
         } else if is_clash {
-            clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
+            clauses.push(format!(
+                "if you treat it as another job, it gets the key {other_key}; if \
+                 it is really the same job, it then runs twice"
+            ));
         } else {
-            clauses.push("as the same job it gets that key, and needs the same command".into());
-            clauses.push("as another job it keeps its own key, and both run".into());
+            clauses
+                .push("if it is the same job, it gets that key, and needs the same command".into());
+            clauses.push("if it is another job, it keeps its own key, and both run".into());
         }
         self.dialogue
             .despite_quiet()
@@ -634,8 +638,8 @@ impl Installer<'_> {
 
         let mut remarks = Vec::new();
         if edit.text != self.input.text {
-            let remark = "the store still expects these jobs; once no host runs one under its key, \
-                          'dblock retire KEY' ends that";
+            let remark = "the store still expects these jobs; for each key that no host uses any \
+                          more, run 'dblock retire KEY'";
             remarks.push(remark.to_owned());
         }
         Ok(Plan {

@@ -48,7 +48,7 @@ impl Target<'_> {
         }
 
         Err(ConfigError::Config(format!(
-            "you cannot replace {}; that takes its owner or root, and a directory that can be written",
+            "you cannot replace {}; only its owner or root can, and its directory must be writable",
             path.display()
         )))
     }

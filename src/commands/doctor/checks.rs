@@ -276,7 +276,7 @@ pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
             "encryption",
             format!("none to {to}"),
             "others on the network can read and change the traffic",
-            "install a certificate on the server, and give its authority to dblock (--ssl-ca)",
+            "install a certificate on the server, and give dblock the CA certificate (--ssl-ca)",
         ),
     }
 }
@@ -314,7 +314,7 @@ pub(super) fn unread_jobs(gap: &str) -> Finding {
         "examination",
         format!("cannot read {gap}"),
         "jobs in trouble may not be listed",
-        "see the other findings, and run the doctor again",
+        "see the other findings, and run 'dblock doctor' again",
     )
 }
 

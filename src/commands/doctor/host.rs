@@ -145,7 +145,7 @@ pub(super) fn visit(
                 EXAMINATION,
                 format!("the host could not be examined: {error}"),
                 "some checks could not be made",
-                "see the other findings, and run the doctor again",
+                "see the other findings, and run 'dblock doctor' again",
             ));
         }
         Err(error) => return Err(error.into()),
@@ -270,8 +270,8 @@ fn watched_trial(
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server has just started or may have lost data, and grants no lease yet",
-            "jobs wait until the leases that it may not know have expired",
-            "run the doctor again in a minute",
+            "jobs wait until any leases that it may have forgotten have expired",
+            "run 'dblock doctor' again in a minute",
         )),
         Err(error) => findings.push(Finding::failure(
             "trial",

@@ -226,7 +226,7 @@ fn crontab_findings(args: &DoctorArgs, known: &[Finding]) -> Vec<Finding> {
         findings.push(Finding::warning(
             "crontab",
             format!("line {}: {}", problem.line, problem.text),
-            "the job may not run as you meant it",
+            "the job may not run as you intended",
             "crontab -e",
         ));
     }

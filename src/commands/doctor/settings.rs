@@ -22,7 +22,7 @@ pub(super) fn findings(sources: &Sources) -> Result<Vec<Finding>, ConfigError> {
             SETTINGS,
             why,
             "'dblock run' refuses these settings, and does not start its job",
-            "correct the file, and run the doctor again",
+            "correct the file, and run 'dblock doctor' again",
         ));
     }
     Ok(findings)
@@ -58,7 +58,7 @@ fn open_to_everybody(path: &Path) -> Option<Finding> {
     let path = path.to_string_lossy();
     Some(Finding::warning(
         SETTINGS,
-        format!("every user may write {path}"),
+        format!("every user can write to {path}"),
         "the file can name a command, which dblock runs as the user of the jobs",
         format!("chmod o-w {}", quote(&path)),
     ))

@@ -125,7 +125,7 @@ impl RunResult {
             }
             (Outcome::NotStarted(_), None) => console.error(&ErrorMessage::new(reason, "")),
             (Outcome::Lost(..), None) => {
-                let hint = "check what the job had done before you run it again";
+                let hint = "check how far the job got before you run it again";
                 console.error(&ErrorMessage::new(reason, "").or_hint(hint.to_owned()));
             }
             (_, None) => console.warn(reason),

@@ -157,7 +157,7 @@ fn variables_as_programs<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineN
         // The value may be a secret.
         let (name, _value) = program.text.split_once('=')?;
         Some(job.note(format!(
-            "dblock would take {name}=… for the program, and exit with 127; to set a variable, run \
+            "dblock would treat {name}=… as the program, and exit with 127; to set a variable, run \
              env with it: write 'env' before {name}"
         )))
     })

@@ -192,7 +192,7 @@ fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> V
         && let Some(name) = withheld_password(&launch, host)
     {
         differences.push(format!(
-            "dblock may take {name} for its own, and keep it from the job; add --pass-credentials"
+            "dblock may treat {name} as its own setting, and hide it from the job; add --pass-credentials"
         ));
     }
 

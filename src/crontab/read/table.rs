@@ -192,7 +192,7 @@ impl<'a> TableReader<'a> {
         }
         // Debian's crontab(1) lists a carriage return in this way.
         if job.command.ends_with("\\r") {
-            let text = "it seems to have a Windows line end; save the crontab with LF";
+            let text = "it seems to have a Windows line ending; save the crontab with LF";
             self.add_warning(job.line, text);
         }
 
@@ -238,11 +238,11 @@ fn errors(lines: &[&str]) -> Vec<LineNote> {
         errors.push(LineNote::new(1, text));
     }
     if let Some(index) = lines.iter().position(|line| line.ends_with("\r\n")) {
-        let text = "cron takes a Windows line end for text; save the file with LF";
+        let text = "cron treats a Windows line ending as text; save the file with LF";
         errors.push(LineNote::new(index + 1, text));
     }
     if lines.last().is_some_and(|last| !last.ends_with('\n')) {
-        let text = "Debian's cron refuses a file without a last line end";
+        let text = "Debian's cron refuses a file without a final newline";
         errors.push(LineNote::new(lines.len(), text));
     }
     errors

@@ -314,7 +314,7 @@ fn names_lines_that_cannot_be_converted() {
             "its comment has --tires",
         ),
         ("# dblock: --wait\n@daily job\n", "cannot be used with"),
-        (&format!("@daily job {}\n", "x".repeat(980)), "so long"),
+        (&format!("@daily job {}\n", "x".repeat(980)), "this long"),
     ] {
         let error = converted(text, None).expect_err(text);
         assert!(error.text.contains(words), "{text}: {error:?}");

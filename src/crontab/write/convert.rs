@@ -54,7 +54,7 @@ impl Changes {
     fn set(&mut self, job: &JobLine<'_>, command: String, summary: &str) -> Result<(), LineNote> {
         let length = |command: &str| command.len() + job.tail.trim_end().len();
         if length(&command) > COMMAND_MAX && length(job.command) <= COMMAND_MAX {
-            let why = "Debian's cron would refuse so long a command; move it into a script";
+            let why = "Debian's cron would refuse a command this long; move it into a script";
             return Err(job.note(why));
         }
 

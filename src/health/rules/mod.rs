@@ -114,7 +114,7 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         headline += &format!(", usually {}", rough(usual));
     }
     let step = format!(
-        "see whether it still works, in its log or with 'pstree -ap {}' on {}",
+        "check its progress in its log, or with 'pstree -ap {}' on {}",
         who.pid, who.host
     );
 
@@ -460,16 +460,16 @@ pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
 
 pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
     let times = missed_times(missed, facts.now);
-    let headline = format!("it runs again, but had no success {times}");
+    let headline = format!("it is working again, but had no success {times}");
 
     let begun_on = facts
         .schedule
         .and_then(|state| state.job.host_of_only_run_in(missed));
     let step = match begun_on {
         Some(host) => {
-            format!("look at what the job had done on {host} before you make up for that work")
+            format!("check how far the job got on {host} before you redo that work")
         }
-        None => "check whether that work has to be made up for".to_owned(),
+        None => "check whether the missed work still needs to be done".to_owned(),
     };
     Diagnosis::new(DiagnosisKind::Missed, &headline, &step)
 }

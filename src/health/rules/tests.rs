@@ -281,16 +281,16 @@ fn each_trouble_has_its_word_and_its_step() {
     let table = "\
         ok 5d, ok 4d, ok 3d, held 2d, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 starts next); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 starts next); if it is only slow: give its line a --timeout that allows for such runs)
         daily, ok 3d, no-history, held 2d, blocked, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give its line a --timeout and a --grace that allow for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give its line a --timeout and a --grace that allow for such runs)
         ok 5d, ok 4d, ok 3d, slot 3h
             STUCK: held for 3h by deploy@web-2, usually 50m
-            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
         ok 5d, long 4d, ok 3d, ok 2d, held 13h
             STUCK: held for 13h by deploy@web-2, usually 50m
-            see whether it still works, in its log or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             start the job again (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)

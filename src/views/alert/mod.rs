@@ -32,19 +32,19 @@ pub(crate) struct Message {
 
 fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
     let since = moment_in_zone(up.down_since, now);
-    let mut text = format!("{host} can use the store again, which it could not since {since}");
+    let mut text = format!("{host} can use the store again; it had been unavailable since {since}");
 
     let mut scheduled = up.jobs.clone();
     scheduled.retain(|job| !up.unscheduled.contains(job));
     if !scheduled.is_empty() {
         let jobs = some_of(&scheduled);
         text += &format!(
-            ". The outage has held up {jobs}; you will be told of each lost due time that --grace does not allow for"
+            ". The outage held up {jobs}; you will be alerted about missed runs, unless --grace covers them"
         );
     }
     if !up.unscheduled.is_empty() {
         let jobs = some_of(&up.unscheduled);
-        text += &format!(". The outage has stopped a run of {jobs}");
+        text += &format!(". The outage stopped a run of {jobs}");
     }
 
     AlertItem::new(AlertEvent::StoreUp, AlertSeverity::Info, &text, None)
@@ -53,7 +53,7 @@ fn store_up(up: &StoreUp<'_>, host: &str, now: HostTime) -> AlertItem {
 fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
     let time = |at| moment_in_zone(at, now);
     let mut problem = format!(
-        "{host} cannot use the store, at least since {}",
+        "{host} cannot use the store (since {} or earlier)",
         time(down.since)
     );
     let mut step = format!(
@@ -63,10 +63,10 @@ fn store_down(down: &StoreDown, host: &str, now: HostTime) -> AlertItem {
     match down.maintenance {
         Some(Maintenance::Until(end)) => {
             problem += &format!(", during maintenance until {}", time(end));
-            step = "nothing; you will be told if the store is still away after that".to_owned();
+            step = "nothing; you will be alerted if the store is still down after that".to_owned();
         }
         Some(Maintenance::Ended(end)) => {
-            problem += &format!(", and the maintenance has ended at {}", time(end));
+            problem += &format!(", and the maintenance ended at {}", time(end));
         }
         None => {}
     }

@@ -41,8 +41,7 @@ fn trouble_comes_first_and_healthy_keys_are_folded() {
     let expected = "1 job needs attention: 1 STUCK.
 
 job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
-  do now    see whether it still works, in its log or with 'pstree -ap 27891' on
-            web-2
+  do now    check its progress in its log, or with 'pstree -ap 27891' on web-2
   if hung   dblock force-release job-42
             stops ./job.sh on web-2; db-1 starts next
   if slow   give its line a --timeout and a --grace that allow for such runs

@@ -218,7 +218,7 @@ fn a_server_that_is_read_only_after_maintenance_pages_once() {
         panic!("not one change");
     };
     assert_eq!(page.kind, "store-down critical");
-    assert!(page.summary.contains("maintenance has ended"), "{page:?}");
+    assert!(page.summary.contains("maintenance ended"), "{page:?}");
     assert_eq!(kinds("01-04 11:10"), [""; 0]);
     set_read_only(&server, false);
     assert_eq!(kinds("01-04 11:15"), ["store-up info"]);

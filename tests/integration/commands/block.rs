@@ -116,11 +116,11 @@ fn a_block_names_the_runs_that_it_only_puts_off() {
     assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
     fleet.at("01-04 20:00");
     let put_off = fleet.dblock("block $K --for 8h").code(0);
-    put_off.says(&["Tue 02:00", "only put off", "--for 19h", "dblock resolve"]);
+    put_off.says(&["Tue 02:00", "only postponed", "--for 19h", "dblock resolve"]);
     fleet
         .dblock("block --match '*' --for 9h")
         .code(0)
-        .says(&["Tue 02:00", "only put off"]);
+        .says(&["Tue 02:00", "only postponed"]);
     for length in ["1h", "19h"] {
         fleet
             .dblock(&format!("block $K --for {length}"))

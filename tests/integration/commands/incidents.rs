@@ -128,7 +128,11 @@ fn an_outage_within_maintenance_pages_only_if_it_lasts_longer() {
     assert_says(&planned.message, &["maintenance until"], &["doctor"]);
     assert_eq!(site.kinds("01-04 10:55"), NOTHING);
     let overdue = site.only("01-04 11:05", "store-down critical");
-    assert_says(&overdue.summary, &["since 10:05", "has ended at"], &[]);
+    assert_says(
+        &overdue.summary,
+        &["since 10:05", "maintenance ended at"],
+        &[],
+    );
     assert_eq!(site.kinds("01-04 11:10"), NOTHING);
     site.restore();
     site.only("01-04 11:15", "store-up info");
@@ -150,7 +154,7 @@ fn a_short_outage_is_not_blamed_for_the_holiday_before_it() {
     assert_says(
         &text,
         &["NOT TRIED", "3 due times"],
-        &["was away", "held up"],
+        &["was down", "held up"],
     );
 }
 
@@ -186,7 +190,7 @@ fn the_end_of_an_outage_promises_no_message_for_runs_that_the_grace_allows_to_lo
     site.run("01-04 01:00", &line);
     site.outage("01-04 01:01", "01-04 01:05");
     let end = site.only("01-04 01:40", "store-up info");
-    assert_says(&end.summary, &["that --grace does not allow for"], &[]);
+    assert_says(&end.summary, &["unless --grace covers them"], &[]);
 
     site.run("01-04 01:45", &line);
     assert_eq!(site.kinds("01-04 01:50"), NOTHING);
@@ -202,17 +206,17 @@ fn a_frequent_job_gets_time_to_recover_from_an_outage_and_its_lost_runs_are_repo
     site.run("01-04 01:00", QUARTERLY);
     site.outage("01-04 01:01", "01-04 01:05");
     let end = site.only("01-04 01:40", "store-up info");
-    assert_says(&end.summary, &["has held up job"], &[]);
+    assert_says(&end.summary, &["held up job"], &[]);
     site.run("01-04 01:45", QUARTERLY);
     let missed = site.only("01-04 01:50", "missed warning job");
-    assert_says(&missed.summary, &["2 due times", "the store was away"], &[]);
+    assert_says(&missed.summary, &["2 due times", "the store was down"], &[]);
     assert_eq!(site.kinds("01-04 01:55"), NOTHING);
 
     let later = site.only("01-04 02:05", "trouble critical job");
     assert_says(
         &later.message,
         &["cron is running", "--declare"],
-        &["was away"],
+        &["was down"],
     );
 }
 
@@ -245,7 +249,7 @@ fn a_nightly_job_gets_an_hour_if_its_hosts_may_still_be_waiting() {
     let trouble = site.only("01-05 06:05", "trouble critical job");
     assert_says(
         &trouble.message,
-        &["due at 02:00", "the store was away", "dblock run"],
+        &["due at 02:00", "the store was down", "dblock run"],
         &["cron"],
     );
 }
@@ -264,7 +268,7 @@ fn a_job_whose_hosts_have_given_up_needs_a_person_at_once() {
         Vec::from_iter(changes.iter().map(|it| &it.kind)),
         ["store-up info", "trouble critical job"]
     );
-    assert_says(&changes[1].summary, &["the store was away"], &[]);
+    assert_says(&changes[1].summary, &["the store was down"], &[]);
 }
 
 #[test]
@@ -280,7 +284,7 @@ fn an_outage_excuses_no_job_that_was_due_before_it() {
     assert_says(
         &changes[1].message,
         &["NOT TRIED", "cron is running"],
-        &["was away", "held up"],
+        &["was down", "held up"],
     );
 }
 
@@ -342,7 +346,7 @@ fn a_store_that_is_restored_under_another_url_names_the_outage_as_the_cause() {
     // The job's hosts may still be waiting for the store.
     assert_eq!(site.kinds("01-05 04:00"), NOTHING);
     let lost = site.only("01-05 05:05", "trouble critical job");
-    assert_says(&lost.message, &["the store was away"], &["cron"]);
+    assert_says(&lost.message, &["the store was down"], &["cron"]);
 }
 
 #[test]
@@ -464,7 +468,7 @@ fn the_end_of_an_outage_names_a_stopped_run_whose_lease_has_been_cleared_away() 
 
     for command in ["gc", "run --key plain true"] {
         let summary = end_of_outage_after("expire_at=1", command);
-        assert_says(&summary, &["has stopped a run of plain"], &["due time"]);
+        assert_says(&summary, &["stopped a run of plain"], &["missed runs"]);
     }
 }
 
@@ -616,13 +620,13 @@ fn the_alert_says_that_due_times_may_only_seem_missed_after_a_restore() {
     assert_says(
         &missed.message,
         &["gone back in time", "results were lost"],
-        &["made up for"],
+        &["missed work"],
     );
 
     site.run("01-08 02:00", NIGHTLY);
     assert_says(
         &site.only("01-08 02:05", "missed warning job").message,
-        &["made up for"],
+        &["missed work"],
         &["back in time"],
     );
 }

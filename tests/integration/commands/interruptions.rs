@@ -209,8 +209,7 @@ fn an_interrupted_only_run_is_critical(fleet: &Fleet) {
     );
     let card = fleet.dblock("status $K");
     assert!(
-        card.text()
-            .contains("do now    look at what the job had done"),
+        card.text().contains("do now    check how far the job got"),
         "{card:?}"
     );
     let in_terminal =
@@ -251,7 +250,7 @@ fn only_advice_that_warns_of_it_overrides_at_most_once() {
 
     assert!(fleet.at("01-06 02:00").runs(&options));
     let missed = card("01-06 02:05");
-    assert!(missed.contains("look at what the job had done"), "{missed}");
+    assert!(missed.contains("check how far the job got"), "{missed}");
 }
 
 /// Kills a start when the server has executed one more of its packets, and the answer is on its way.

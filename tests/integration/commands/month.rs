@@ -145,7 +145,7 @@ impl Month<'_> {
         second.wait().code(75).stdout("");
         self.alert();
         let text = self.expect(&["trouble critical invoices"]);
-        assert!(text.contains("look at what the job had done"), "{text}");
+        assert!(text.contains("check how far the job got"), "{text}");
         self.fleet
             .dblock("resolve invoices --reason 'sent by hand'")
             .code(0);
@@ -243,7 +243,7 @@ impl Month<'_> {
         let [down, up] = [["store-down critical"; 2], ["store-up info"; 2]];
         let text = self.expect(&[&down[..], &up, &["missed warning sync"]].concat());
         assert!(
-            text.contains("8 due times") && text.contains("the store was away"),
+            text.contains("8 due times") && text.contains("the store was down"),
             "{text}"
         );
     }

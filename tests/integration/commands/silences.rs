@@ -87,7 +87,7 @@ fn a_job_that_outgrows_its_hour_warns_once_a_week() {
         gate.open();
         run.wait().code(0).quiet();
         let sent = fleet.alerts().into_iter();
-        sent.filter(|it| it.starts_with("missed warning") && it.contains("still going"))
+        sent.filter(|it| it.starts_with("missed warning") && it.contains("run lasted until"))
             .count()
     };
     assert_eq!(warnings_after("01-04 02:00", "01-04 02:50"), 0);

@@ -290,7 +290,7 @@ fn check_promises_of_blocks(truth: &Truth<'_>, violations: &mut Violations) {
             continue;
         };
         let is_promised = match command.job {
-            Some(_) => command.output.contains("only put off"),
+            Some(_) => command.output.contains("only postponed"),
             None => command.output.contains(&format!("{} of ", truth.job.key)),
         };
         // No prediction holds if something else happens to the job.

@@ -74,7 +74,7 @@ fn the_second_host_gets_the_answers_of_the_first_with_one_confirmation() {
     assert_eq!(
         answer(
             install_on(&host, "web-2"),
-            &[("Install it as on web-1? [YES/no] ", "")]
+            &[("Install it the same way as on web-1? [YES/no] ", "")]
         ),
         0
     );
@@ -253,7 +253,7 @@ fn output_is_offered_only_if_the_store_can_keep_it() {
 fn without_questions_the_risks_are_named_and_only_what_is_new_is_shown() {
     let host = on_server(CRONTAB, "");
     host.install("--yes").code(0).says(&[
-        "another host each time",
+        "a different host each time",
         "backs up",
         "DBLOCK_PREFER",
         "interrupted",

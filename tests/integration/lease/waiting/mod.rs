@@ -221,11 +221,11 @@ fn timing_a_terminal_warns_that_a_shortened_key_is_another_lock() {
     let mut terminal = Terminal::of(&store, &script);
     let shown = terminal.expect("first");
     assert!(!shown.contains("warning"), "{shown}");
-    terminal.expect("\"report\" is another lock than \"report-5bb2\"");
+    terminal.expect("\"report\" is not the same lock as \"report-5bb2\"");
     terminal.expect("second");
     terminal.end().code(0);
     let mut without_wait = Terminal::of(&store, "dblock run --key report -- true");
-    without_wait.expect("\"report\" is another lock than \"report-5bb2\"");
+    without_wait.expect("\"report\" is not the same lock as \"report-5bb2\"");
     without_wait.end().code(0);
     let in_script = store.run("report").arg("--wait").job("true");
     in_script.run().code(0).quiet();
