@@ -105,7 +105,7 @@ impl Dialogue {
             Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
             Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
             Placement::Unchanged if proposal.line_instead.is_some() => (
-                "Leave it on every host, or use the line above to run it on one?",
+                "Leave it on every host, or use that line for one host?",
                 [leave, one],
             ),
             Placement::Unchanged => (
