@@ -13,6 +13,7 @@ use crate::store::{
     CLUSTER, Endpoint, Finding, Limits, REPLICA, Severity, Store, StoreError, WRITABLE, phrases,
 };
 use crate::system::clock;
+use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 
 /// How many times to read a clock. The fastest reading is the most exact.
@@ -133,12 +134,7 @@ pub(super) fn visit(
                 "login",
                 error.to_string(),
                 "no lock can be acquired",
-                advice(
-                    endpoint,
-                    "check the account with 'dblock config show'; if it lacks its privileges, an \
-                     administrator has to run the statements of 'dblock init --print-sql'",
-                    "check the URL and the account with 'dblock config show'",
-                ),
+                advice_for_login(endpoint, &error),
             ));
             is_usable = false;
         }
@@ -149,7 +145,7 @@ pub(super) fn visit(
                 EXAMINATION,
                 format!("the host could not be examined: {error}"),
                 "some checks could not be made",
-                "see the other findings, and run the doctor again",
+                "see the other findings, and run 'dblock doctor' again",
             ));
         }
         Err(error) => return Err(error.into()),
@@ -174,6 +170,18 @@ fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'
     } else {
         other
     }
+}
+
+fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str {
+    if phrases::is_locked_account(error) {
+        return "first check that the URL is still current: see 'dblock config show'";
+    }
+    advice(
+        endpoint,
+        "check the account with 'dblock config show'; if it lacks its privileges, an \
+         administrator has to run the statements of 'dblock init --print-sql'",
+        "check the URL and the account with 'dblock config show'",
+    )
 }
 
 fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(), StoreError> {
@@ -262,8 +270,8 @@ fn watched_trial(
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server has just started or may have lost data, and grants no lease yet",
-            "jobs wait until the leases that it may not know have expired",
-            "run the doctor again in a minute",
+            "jobs wait until any leases that it may have forgotten have expired",
+            "run 'dblock doctor' again in a minute",
         )),
         Err(error) => findings.push(Finding::failure(
             "trial",
@@ -273,7 +281,11 @@ fn watched_trial(
                 endpoint,
                 "see the other findings;\n\
                  'dblock init --print-sql' prints the tables and the privileges",
-                "see the other findings; docs/stores.md says what the store needs",
+                concat!(
+                    "see the other findings;\n",
+                    guide!("stores"),
+                    " says what the store needs"
+                ),
             ),
         )),
     }

@@ -17,6 +17,7 @@ use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::{plain, rough};
 use crate::records::journal::Missed;
 use crate::schedule::{Mismatch, ScheduleState, is_usual};
+use crate::system::guides::guide;
 use crate::system::moment::StoreTime;
 use crate::system::signals;
 
@@ -113,7 +114,7 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         headline += &format!(", usually {}", rough(usual));
     }
     let step = format!(
-        "see whether it still works, in its log or with 'pstree -ap {}' on {}",
+        "check its progress in its log, or with 'pstree -ap {}' on {}",
         who.pid, who.host
     );
 
@@ -294,7 +295,7 @@ fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
             "; {} is preferred, so it gets the next run too",
             plain(host)
         );
-        let task = NextStep::Sentence("see \"One host is broken\" in docs/tasks.md".to_owned());
+        let task = NextStep::Sentence(format!("see \"One host is broken\" in {}", guide!("tasks")));
         diagnosis = diagnosis.and(FollowUp::new("or", "if it fails only there", task));
     }
     Some(diagnosis)
@@ -459,16 +460,16 @@ pub(crate) fn is_recent(due: StoreTime, schedule: &ScheduleState) -> bool {
 
 pub(crate) fn describe_misses(missed: Missed, facts: Facts<'_>) -> Diagnosis {
     let times = missed_times(missed, facts.now);
-    let headline = format!("it runs again, but had no success {times}");
+    let headline = format!("it is working again, but had no success {times}");
 
     let begun_on = facts
         .schedule
         .and_then(|state| state.job.host_of_only_run_in(missed));
     let step = match begun_on {
         Some(host) => {
-            format!("look at what the job had done on {host} before you make up for that work")
+            format!("check how far the job got on {host} before you redo that work")
         }
-        None => "check whether that work has to be made up for".to_owned(),
+        None => "check whether the missed work still needs to be done".to_owned(),
     };
     Diagnosis::new(DiagnosisKind::Missed, &headline, &step)
 }
