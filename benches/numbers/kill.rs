@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{env, thread};
@@ -12,9 +12,8 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
 use crate::report::Report;
-use crate::support::dblock::{Dblock, PROGRAM};
+use crate::support::dblock::Dblock;
 use crate::support::jobs::perl;
-use crate::support::kernel::{ChildrenFiles, Listings};
 use crate::support::process::Process;
 use crate::support::store::TestStore;
 use crate::turns::Turns;
@@ -36,37 +35,40 @@ const JOB: &str = r#"
     print "$$\n"; <GATE>;"#;
 
 pub(crate) fn measure(report: &mut Report) {
-    let mut programs = vec![("", PathBuf::from(PROGRAM))];
+    let mut programs = vec![("", crate::program())];
     let other = env::var_os("DBLOCK_BENCH_OTHER").map(std::path::absolute);
     programs.extend(other.map(|path| ("the other program: ", path.expect("a path"))));
-    for (children, kernel) in [
-        (ChildrenFiles::Present, "with"),
-        (ChildrenFiles::Missing, "without"),
-    ] {
-        let listings = Listings::new(children);
-        for count in [1, 1000, 5000] {
-            let mut taken = vec![Vec::new(); programs.len()];
-            for _ in 0..TURNS {
-                for ((_, program), durations) in programs.iter().zip(&mut taken) {
-                    durations.push(time_to_die(program, &listings, count));
-                }
+
+    // Without these files, dblock has to read all of /proc to find the job's processes.
+    let kernel = if Path::new("/proc/thread-self/children").exists() {
+        "with"
+    } else {
+        "without"
+    };
+
+    for count in [1, 1000, 5000] {
+        let mut taken = vec![Vec::new(); programs.len()];
+        for _ in 0..TURNS {
+            for ((_, program), durations) in programs.iter().zip(&mut taken) {
+                durations.push(time_to_die(program, count));
             }
-            let facts = programs.iter().zip(taken).map(|((label, _), durations)| {
-                match durations.into_iter().collect() {
-                    Some(durations) => format!("{label}{}", Turns::of(durations)),
-                    None => format!("{label}over {LIMIT:?}"),
-                }
-            });
-            report.note(
-                &format!("kill of {count} processes, {kernel} children files"),
-                &Vec::from_iter(facts).join("; "),
-            );
         }
+
+        let facts = programs.iter().zip(taken).map(|((label, _), durations)| {
+            match durations.into_iter().collect() {
+                Some(durations) => format!("{label}{}", Turns::of(durations)),
+                None => format!("{label}over {LIMIT:?}"),
+            }
+        });
+        report.note(
+            &format!("kill of {count} processes, {kernel} children files"),
+            &Vec::from_iter(facts).join("; "),
+        );
     }
 }
 
 /// Returns `None` if the job has outlived the limit.
-fn time_to_die(program: &Path, listings: &Listings, count: usize) -> Option<Duration> {
+fn time_to_die(program: &Path, count: usize) -> Option<Duration> {
     let store = TestStore::embedded();
     let [alive, gate] = ["alive", "gate"].map(|name| store.file(name));
     for path in [&alive, &gate] {
@@ -79,9 +81,7 @@ fn time_to_die(program: &Path, listings: &Listings, count: usize) -> Option<Dura
         "exec {}",
         perl(JOB, &[&count.to_string(), paths[0], paths[1]])
     );
-    let run = listings
-        .of(Dblock::program(program))
-        .env("DBLOCK_URL", store.url());
+    let run = Dblock::program(program).env("DBLOCK_URL", store.url());
     let run = run.args(["run", "--key", "k", "--ttl", "10m", "--kill-after"]);
     let mut running = run.arg(format!("{KILL_AFTER:?}")).job(&job).start();
     let mut alive = File::open(&alive).expect("the job opens the pipe");
