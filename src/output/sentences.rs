@@ -225,7 +225,8 @@ pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> St
     }
 
     match next {
-        Some(waiter) => format!("{} starts next", waiter.host),
+        // It may not start the job, for example with --at-most-once.
+        Some(waiter) => format!("{} is next in line", waiter.host),
         None => "nobody is waiting".to_owned(),
     }
 }

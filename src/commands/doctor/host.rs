@@ -178,8 +178,9 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
     }
     advice(
         endpoint,
-        "check the account with 'dblock config show'; if it lacks its privileges, an \
-         administrator has to run the statements of 'dblock init --print-sql'",
+        "check the password, and the account with 'dblock config show'; if it lacks its \
+         privileges, an administrator has to run the statements of 'dblock init --print-sql'; \
+         an account that those have created needs the command in their last line too",
         "check the URL and the account with 'dblock config show'",
     )
 }

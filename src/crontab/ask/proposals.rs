@@ -20,7 +20,7 @@ use crate::crontab::write::remedies::{self, Placement};
 use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
 use crate::masking::without_passwords;
 
-const NO_DOUBT: &str = "nothing in the line ties it to its host";
+const NO_DOUBT: &str = "nothing in the line seems specific to this host";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Proposal {

@@ -281,7 +281,7 @@ fn each_trouble_has_its_word_and_its_step() {
     let table = "\
         ok 5d, ok 4d, ok 3d, held 2d, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 starts next); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 is next in line); if it is only slow: give its line a --timeout that allows for such runs)
         daily, ok 3d, no-history, held 2d, blocked, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
             check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give its line a --timeout and a --grace that allow for such runs)
@@ -299,7 +299,7 @@ fn each_trouble_has_its_word_and_its_step() {
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)
         expired 3h, waiter
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
-            wait: db-1 starts next
+            wait: db-1 is next in line
         daily, ok 2d, unnoted, died 5h
             HOST DIED: started at <5h> by deploy@web-2, which then died or could not reach the store
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; first export any variables that the job needs)

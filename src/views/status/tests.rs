@@ -43,7 +43,7 @@ fn trouble_comes_first_and_healthy_keys_are_folded() {
 job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
   do now    check its progress in its log, or with 'pstree -ap 27891' on web-2
   if hung   dblock force-release job-42
-            stops ./job.sh on web-2; db-1 starts next
+            stops ./job.sh on web-2; db-1 is next in line
   if slow   give its line a --timeout and a --grace that allow for such runs
 
 KEY     STATE  FOR  ALIVE   HOLDER
@@ -143,7 +143,7 @@ fn a_card_answers_what_people_ask() {
   waiting   deploy@db-1 for 1m 10s
   last ok   <1d> on web-2, after 50m
   to end it dblock force-release k
-            stops ./job.sh on web-2; db-1 starts next
+            stops ./job.sh on web-2; db-1 is next in line
 ";
     assert_eq!(card_of("ok 3d, ok 2d, ok 1d, held 1m, waiter"), dated(held));
     let failing = "k: FAILING. The last run failed at <1h> on web-2 (exit 3)

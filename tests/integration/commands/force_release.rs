@@ -376,7 +376,7 @@ fn the_question_says_what_a_yes_does() {
         "\"k\" of web-2 (pid ",
         "  stops sh -c ",
         " on web-2 (SIGTERM, then SIGKILL)",
-        "  frees the key within 5m, usually in seconds; db-2 starts next",
+        "  frees the key within 5m, usually in seconds; db-2 is next in line",
     ] {
         assert!(question.contains(text), "no {text:?} in {question}");
     }

@@ -130,7 +130,7 @@ fn a_run_that_an_outage_has_lost_is_offered_with_its_user_but_not_from_a_dated_r
         let (user, message) = (output.text().trim(), output.stderr_text());
         assert_eq!(message.contains(job), is_offered, "{message}");
         assert_eq!(
-            message.contains(&format!(" as {user} ")),
+            message.contains(&format!(" as {user}, ")),
             is_offered,
             "{message}"
         );
