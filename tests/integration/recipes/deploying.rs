@@ -274,11 +274,13 @@ fn slow_laravel_and_magento() {
     let Some(site) = Site::new() else { return };
     site.configure();
     // Each start leaves a task behind that outlasts the minute, and must not keep the key.
-    // Both frameworks print their errors on standard output. This one fails only at its first start.
+    // Both frameworks print their errors on standard output. This one fails only at its first
+    // start, and only when cron has seen the entry end.
     let scheduler = FAILING_JOB.replace(
         "echo 'no warehouse' >&2\nexit 3",
         "sleep 100 >/dev/null 2>&1 &
          [ \"$(grep -c \"${0##*/}\" /run/shared/runs)\" = 1 ] || exec echo 'nothing is due'
+         sleep 3
          echo \"no warehouse for ${0##*/}\"
          exit 1",
     );
