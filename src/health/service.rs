@@ -75,7 +75,7 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     }
 
     let retire = NextStep::Command(facts.suggester.on_key("retire", facts.key));
-    let gone = FollowUp::new("if removed", "if the service was removed", retire);
+    let gone = FollowUp::new("removed?", "if the service was removed", retire);
     Diagnosis::new(DiagnosisKind::Down, &headline, &step).and(gone)
 }
 
