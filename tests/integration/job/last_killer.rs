@@ -1,7 +1,7 @@
 //! dblock, the spare and the guard can each kill the job. They usually do so together, which hides a
 //! mistake in any one of them. Here only one is able to.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,14 +30,15 @@ impl StubbornJob {
     /// Starts a job that keeps forking into new sessions. A long chain of processes makes a listing
     /// so slow that the forking ones escape any single round of kills.
     fn forking() -> Self {
-        let hoppers = format!("{} & ", perl(HOPPER, &[])).repeat(3);
-        Self::start("10m", &hoppers, "100")
+        Self::start("10m", 3, "100")
     }
 
-    fn start(ttl: &str, background: &str, chain_length: &str) -> Self {
+    fn start(ttl: &str, hoppers: usize, chain_length: &str) -> Self {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let (held, ready) = (store.file("held"), store.file("ready"));
         let text = |path: &Path| path.to_str().expect("the path is UTF-8").to_owned();
+        let hopper = perl(HOPPER, &[&text(&store.file("stay"))]);
+        let background = format!("{hopper} & ").repeat(hoppers);
         let chain = perl(CHAIN, &[chain_length, &text(&ready)]);
         let job = format!(
             "exec 9>{} >/dev/null 2>&1; flock 9; trap '' TERM; {background} exec {chain}",
@@ -60,6 +61,14 @@ impl StubbornJob {
         }
     }
 
+    /// Lets the killer chase the job for a few seconds, and then ends the forking. On an overloaded
+    /// machine the job may be the faster one, but the killer must not have given up.
+    fn end_the_chase(&self) {
+        let has_died = || wait::check(is_dead(&self.held), String::new());
+        wait::poll(Duration::from_secs(3), has_died).ok();
+        fs::write(self.store.file("stay"), "").expect("a file");
+    }
+
     #[track_caller]
     fn assert_dies_within(&self, limit: Duration) {
         wait::promised_within(limit, "the job to die", || {
@@ -79,6 +88,7 @@ fn timing_the_guard_kills_a_job_that_keeps_forking() {
     job.spare.kill();
     job.running.process().kill();
 
+    job.end_the_chase();
     job.assert_dies_within(wait::LIMIT);
     job.running.wait().signal(SIGKILL);
 }
@@ -90,6 +100,7 @@ fn timing_the_spare_kills_a_job_that_keeps_forking() {
     job.running.process().wait_until_stopped();
     job.guard.kill();
 
+    job.end_the_chase();
     job.assert_dies_within(wait::LIMIT);
     job.running.signal(SIGCONT);
     job.running.wait().code(76);
@@ -101,6 +112,7 @@ fn timing_dblock_kills_a_job_that_keeps_forking() {
     job.spare.kill();
     job.guard.kill();
 
+    job.end_the_chase();
     job.running.wait().code(76).says(&["died of SIGKILL"]);
     assert_promise!(is_dead(&job.held), "{:?}", job.processes.job());
     job.store.assert_free("k");
@@ -109,7 +121,7 @@ fn timing_dblock_kills_a_job_that_keeps_forking() {
 /// SIGSTOP would not do, because the spare continues a stopped guard.
 #[test]
 fn timing_dblock_kills_the_job_of_a_guard_that_a_debugger_has_frozen() {
-    let job = StubbornJob::start("6s", "", "10");
+    let job = StubbornJob::start("6s", 0, "10");
     let Some(_debugger) = freeze(job.guard, &job.store.file("freeze")) else {
         return;
     };

@@ -263,7 +263,7 @@ fn a_loss_before_the_first_record_begins_the_settle_time_anew() {
     let losses = [
         "UNLINK dblock:cells:k",
         "SWAPDB 0 1",
-        "REPLICAOF 127.0.0.1 {port},REPLICAOF NO ONE",
+        "REPLICAOF 127.0.0.1 1,REPLICAOF NO ONE",
     ];
     let servers = losses.map(|_| Redis::start(&[]));
     // Until then, the start of the server would give the same answer.
@@ -278,7 +278,7 @@ fn a_loss_before_the_first_record_begins_the_settle_time_anew() {
     for (server, loss) in servers.iter().zip(losses) {
         write(server, Change::of("slot:0", "granted"));
         for command in loss.split(',') {
-            let () = server.ask(&command.replace("{port}", &server.port().to_string()));
+            let () = server.ask(command);
         }
         assert_eq!(closed_for(server), HOUR, "{loss}");
     }
