@@ -721,6 +721,12 @@ fn a_leftover_dies_when_dblock_is_killed() {
 fn a_leftover_dies_when_the_guard_is_killed() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let running = with_a_leftover(&store, &processes);
+    // Only the guard can tell dblock the status of the first process.
+    wait::until("dblock to know that the job has ended", || {
+        let facts = running.facts();
+        wait::check(facts.contains("the job has ended"), facts)
+    });
+
     processes.guard(running.pid()).signal(SIGKILL);
     processes.dies_within(A_SECOND);
     running.wait().code(76).says(&["exited with 3"]);

@@ -22,8 +22,10 @@ use crate::support::{cleanup, wait};
 const IS_ON_ITS_OWN: &str = "TEST_IS_ON_ITS_OWN";
 
 /// Leaves the job's group, notes SIGTERM without exiting, and ends by itself after a minute.
-const DAEMON: &str = "setsid sh -c 'trap \"touch asked\" TERM; echo $$ >new; mv new daemon
-    for second in $(seq 60); do sleep 1; done' >/dev/null 2>&1 &";
+/// SIGTERM reaches its children too, so it relies on none of them once it has written its pid.
+const DAEMON: &str = "setsid sh -c 'trap \": >asked\" TERM; seconds=$(seq 60)
+    echo $$ >new; mv new daemon
+    for second in $seconds; do sleep 1; done' >/dev/null 2>&1 &";
 
 /// Runs the current test again in a new process, which then calls `test`.
 fn on_its_own(test: fn()) {

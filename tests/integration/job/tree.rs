@@ -231,7 +231,8 @@ fn leftovers_that_need_sigkill_do_not_take_a_daemon_with_them() {
     let run = processes.mark(store.run("k"));
     let run = run.args(["--leftovers", "kill", "--kill-after", "200ms"]);
     let mut running = run.job(&job).start();
-    let daemon = running.job();
+    // With `running.job()`, the harness would kill the daemon as soon as dblock has ended.
+    let daemon = Process::printed(&running.lines(1)[0]);
 
     gate.open();
     running.wait().code(3);
