@@ -83,7 +83,7 @@ impl Service {
     }
 
     /// Returns a value that is highest for the newest of a quorum's copies.
-    #[cfg(any(feature = "redis", feature = "etcd", feature = "zookeeper"))]
+    #[cfg(feature = "net")]
     pub(crate) fn freshness(&self) -> impl Ord + use<> {
         let Record { last, .. } = &self.record;
         let ended_at = last.end.as_ref().map_or(last.started_at, |(at, _)| *at);
