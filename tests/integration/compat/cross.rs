@@ -38,7 +38,7 @@ pub(super) fn waiters_of_both_versions_get_their_turn(pairing: Pairing) {
             let output = waiter.wait().code(0);
             tokens.push(output.text().trim().parse().expect("a token"));
         }
-        if pairing.release == "023e17b7" && pairing.store != Store::Sqlite {
+        if matches!(pairing.release, "023e17b7" | "fea1d7e0") && pairing.store != Store::Sqlite {
             assert_in_time!(tokens.is_sorted(), "{tokens:?}");
         }
     });

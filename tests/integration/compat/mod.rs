@@ -10,6 +10,7 @@ mod fleet;
 mod fresh;
 pub(crate) mod hosts;
 mod options;
+mod services;
 mod state;
 mod stored;
 mod upgrade;
@@ -164,6 +165,37 @@ macro_rules! beside_with_every_feature {
     };
 }
 
+/// Generates the tests of a release that has `--service`, and whose waiters say what they want.
+macro_rules! beside_with_services {
+    ($release:literal) => {
+        beside_with_services!($release, [
+            sqlite: Sqlite,
+            mariadb: MariaDb,
+            postgres: Postgres,
+            etcd: Etcd,
+            redis: Redis,
+            redis_quorum: RedisQuorum,
+            zookeeper: ZooKeeper
+        ]);
+    };
+    ($release:literal, [$($name:ident: $store:ident),+]) => {
+        mod services {
+            $(mod $name {
+                cases!($release, $store, [
+                    services::the_record_of_a_service_stays,
+                    services::a_waiter_for_one_slot_does_not_hold_up_another
+                ]);
+            })+
+
+            #[test]
+            #[ignore = "needs the released programs; run tests/compat"]
+            fn short_runs_that_end_cleanly_begin_no_incident() {
+                crate::compat::services::short_runs_that_end_cleanly_begin_no_incident($release);
+            }
+        }
+    };
+}
+
 mod beside_c54d5ca {
     beside_with_every_feature!("c54d5ca");
 }
@@ -194,4 +226,9 @@ mod beside_84197564 {
 
 mod beside_023e17b7 {
     beside_with_every_feature!("023e17b7");
+}
+
+mod beside_fea1d7e0 {
+    beside_with_every_feature!("fea1d7e0");
+    beside_with_services!("fea1d7e0");
 }

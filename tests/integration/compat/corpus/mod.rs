@@ -28,9 +28,9 @@ use allowed::Allowed;
 use case::Case;
 use trial::Trial;
 
-const RELEASES: [&str; 11] = [
+const RELEASES: [&str; 12] = [
     "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890", "a4cf7975", "f4ce1d65",
-    "864a5469", "84197564", "023e17b7",
+    "864a5469", "84197564", "023e17b7", "fea1d7e0",
 ];
 
 /// More than there are processors, because many cases wait for time to pass.
