@@ -12,11 +12,11 @@ use crate::lock::{
     Acquired, Claimant, End, Grant, Key, Kind, Now, Owner, Request, Revive, SERVICE_SLOT, Terms,
     Token, Ttl,
 };
-use crate::records::{self, LedgerEntry, PROVEN, Service, ServiceReport};
+use crate::records::{self, LedgerEntry, PROVEN, Service, ServiceEnd, ServiceReport, Uptime};
 use crate::schedule;
 use crate::system::moment::HostTime;
 
-const STEP: Duration = Duration::from_secs(10);
+const STEP: Duration = Duration::from_secs(5);
 const MINUTE: Duration = Duration::from_secs(60);
 const NOTHING: [&str; 0] = [];
 
@@ -121,6 +121,13 @@ impl Fleet {
         let now = self.now();
         let run = self.runs.get_mut(&slot).expect("a run");
         let mut report = run.report.take().expect("a service");
+        let lasted = run.age;
+        let end = match how {
+            "exit 0" => ServiceEnd::Succeeded,
+            "stopped by SIGTERM" => ServiceEnd::Stopped { after: lasted },
+            _ => ServiceEnd::Failed,
+        };
+        report.is_proven = Uptime { lasted, end }.counts();
         report.end = Some(how.into());
         report.apply(&mut self.rows, now);
     }
@@ -133,6 +140,19 @@ impl Fleet {
     fn stop(&mut self, slot: u16, how: &str) {
         self.exit(slot, how);
         self.release(slot);
+    }
+
+    /// Restarts the service for half an hour, each time `seconds` after its start. Returns what is sent.
+    fn keep_restarting(&mut self, seconds: u64, how: &str) -> Vec<String> {
+        let mut sent = Vec::new();
+        let end = self.elapsed + 30 * MINUTE;
+        while self.elapsed < end {
+            self.start(0, "web-1");
+            sent.extend(self.pass(Duration::from_secs(seconds)));
+            self.stop(0, how);
+            sent.extend(self.pass(STEP));
+        }
+        sent
     }
 
     fn lose_host(&mut self, slot: u16) {
@@ -476,8 +496,8 @@ fn a_run_without_the_option_does_not_count_as_up() {
     fleet.assert_pages_after(5 * MINUTE, "DOWN");
     fleet.assert_says(&[
         "on web-1",
-        "the key is held by laptop for 5m, without --service",
-        "add --service",
+        "the key is held by laptop for 5m, and that run has not reported as a service",
+        "look at the log of that run",
     ]);
 }
 
@@ -498,4 +518,98 @@ fn a_service_with_slots_is_up_while_any_slot_is() {
     assert_eq!(fleet.pass(20 * MINUTE), NOTHING);
     fleet.stop(1, "exit 0");
     fleet.assert_pages_after(5 * MINUTE, "DOWN");
+}
+
+const GOOD_SHORT_RUNS: [(u64, &str); 4] = [
+    (45, "stopped by SIGTERM"),
+    (55, "exit 0"),
+    (40, "exit 0"),
+    (40, "stopped by SIGTERM"),
+];
+
+#[test]
+fn short_runs_that_end_cleanly_page_nobody() {
+    for (seconds, how) in GOOD_SHORT_RUNS {
+        let mut fleet = Fleet::new(2 * MINUTE);
+        assert_eq!(fleet.keep_restarting(seconds, how), NOTHING, "{how}");
+        fleet.assert_pages_after(5 * MINUTE - STEP, "DOWN");
+    }
+}
+
+#[test]
+fn short_runs_that_end_cleanly_end_an_incident() {
+    for (seconds, how) in GOOD_SHORT_RUNS {
+        let mut fleet = Fleet::new(2 * MINUTE);
+        assert_eq!(fleet.keep_restarting(5, "exit 1"), ["DOWN Critical"]);
+        assert_eq!(fleet.keep_restarting(seconds, how), ["recovered"], "{how}");
+    }
+}
+
+#[test]
+fn short_runs_in_several_slots_end_an_incident() {
+    let mut fleet = Fleet::new(2 * MINUTE);
+    fleet.slots = 3;
+    assert_eq!(fleet.keep_restarting(5, "exit 1"), ["DOWN Critical"]);
+
+    // The run that ends first is no longer among the two that the record names.
+    for slot in 0..3 {
+        fleet.start(slot, "web-1");
+        assert_eq!(fleet.pass(3 * STEP), NOTHING);
+    }
+    fleet.stop(0, "exit 0");
+    assert_eq!(fleet.pass(STEP), ["recovered"]);
+}
+
+#[test]
+fn one_good_run_does_not_end_an_incident_if_the_service_is_down_again() {
+    for crashes_next in [false, true] {
+        let mut fleet = Fleet::new(2 * MINUTE);
+        assert_eq!(fleet.keep_restarting(5, "exit 1"), ["DOWN Critical"]);
+        fleet.start(0, "web-1");
+        assert_eq!(fleet.pass(MINUTE - STEP), NOTHING);
+        fleet.stop(0, "exit 0");
+
+        if crashes_next {
+            fleet.elapsed += STEP;
+            fleet.start(0, "web-1");
+            fleet.stop(0, "exit 1");
+        } else {
+            fleet.elapsed += MINUTE;
+        }
+        assert_eq!(fleet.pass(10 * MINUTE), NOTHING);
+    }
+}
+
+#[test]
+fn runs_that_fail_within_a_minute_or_are_stopped_early_page() {
+    for (seconds, how) in [(55, "exit 1"), (55, "SIGKILL"), (35, "stopped by SIGTERM")] {
+        let mut fleet = Fleet::new(2 * MINUTE);
+        assert_eq!(fleet.keep_restarting(seconds, how), ["DOWN Critical"]);
+        fleet.assert_says(&[how, "check the service manager"]);
+    }
+}
+
+#[test]
+fn a_command_that_exits_with_0_at_once_is_told_what_it_needs() {
+    for seconds in [0, 35] {
+        let mut fleet = Fleet::new(2 * MINUTE);
+        assert_eq!(fleet.keep_restarting(seconds, "exit 0"), ["DOWN Critical"]);
+        fleet.assert_says(&["needs --every", "stay in the foreground"]);
+    }
+}
+
+#[test]
+fn a_host_is_not_said_to_have_died_until_its_lease_has_expired() {
+    let mut fleet = Fleet::new(2 * MINUTE);
+    assert_eq!(fleet.keep_restarting(5, "exit 1"), ["DOWN Critical"]);
+
+    // The release has overtaken the report of the end.
+    fleet.start(0, "web-2");
+    fleet.release(0);
+    fleet.assert_says(&["web-2 started it at", "has not reported its end"]);
+
+    fleet.start(0, "web-3");
+    fleet.lose_host(0);
+    assert_eq!(fleet.pass(3 * MINUTE), NOTHING);
+    fleet.assert_says(&["on web-3, which then died"]);
 }

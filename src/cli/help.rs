@@ -120,7 +120,10 @@ const FIRST_STEPS: &str = "  \
 
   A converted crontab entry; write it on one line:
   0 2 * * *  dblock run --every '0 2 * * *' --key report --tries 1 --ttl 5m \\
-             --keep-output -- /opt/report.sh";
+             --keep-output -- /opt/report.sh
+
+  A worker that should always be running on one host:
+  dblock run --service --key worker --ttl 2m -- /opt/worker";
 
 /// Returns whether an option belongs to the topic `connection`.
 pub(crate) fn is_connection(option: &Arg) -> bool {
@@ -383,7 +386,7 @@ mod tests {
         for option in COMMON_RUN_OPTIONS.split(' ') {
             assert!(lists(&help, option), "--{option}: {help}");
         }
-        assert!(help.contains("./deploy.sh\n\nUsage:"), "{help}");
+        assert!(help.contains("/opt/worker\n\nUsage:"), "{help}");
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::lease::call::Call;
 use crate::lease::events::{Connect, Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_in_turns};
 use crate::lease::turns::Turns;
-use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, TimeLimit, Ttl, slot_of};
+use crate::lock::{Cause, Claimant, Key, Kind, Owner, Skip, Terms, TimeLimit, Ttl, slot_of};
 use crate::output::{self, Console, sentences};
 use crate::records::Condition;
 use crate::schedule::ScheduledStart;
@@ -168,6 +168,8 @@ impl Claim {
             is_scheduled: start.is_some(),
             outwaits_outage: wanted.outwaits_outage,
             has_announced_wait: false,
+            is_standby: self.is_service,
+            announced_holders: Vec::new(),
             is_manual: start.is_some_and(|start| start.trigger.is_manual()),
             is_watched: console.is_watched(),
             probe: BlockerProbe::new(settings),
@@ -252,6 +254,10 @@ struct WaitingCommand<'a, 'start> {
     outwaits_outage: bool,
     /// Whether a line about the wait was printed without `--verbose`.
     has_announced_wait: bool,
+    /// A standby may wait for months, so it names each holder only once.
+    is_standby: bool,
+    /// The holders that the last printed line was about.
+    announced_holders: Vec<Owner>,
     /// Whether a person started this scheduled job by hand, and must be told at once why it waits.
     is_manual: bool,
     is_watched: bool,
@@ -275,17 +281,29 @@ impl WaitingCommand<'_, '_> {
             }
         };
 
+        let is_reminder = self.remind_at.replace(now + REMINDER).is_some();
+
+        let holders: Vec<Owner> = match error {
+            Some(_) => Vec::new(),
+            None => machine
+                .holders()
+                .iter()
+                .map(|row| row.grant.owner.clone())
+                .collect(),
+        };
+        if self.is_standby && error.is_none() && holders == self.announced_holders {
+            return;
+        }
+
         let has_reader = self.is_manual || self.is_watched;
-        let is_reminder = self.remind_at.is_some();
         let waits_unasked = machine.settling().is_some() && !self.has_wait_option;
         if has_reader || is_reminder || waits_unasked {
             self.console.waiting(&line);
             self.has_announced_wait = true;
+            self.announced_holders = holders;
         } else {
             self.console.info(&line);
         }
-
-        self.remind_at = Some(now + REMINDER);
     }
 
     /// Describes the wait for a busy key from the rows last seen.
@@ -325,6 +343,11 @@ impl AcquireObserver for WaitingCommand<'_, '_> {
     }
 
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
+        // Cancelling a call may break its connection, which is not the network's fault.
+        if machine.is_ending() {
+            return None;
+        }
+
         let now = clock::now();
         let place_expected_by = machine.holders_seen_at() + CURRENT;
         if machine.is_learning_place() && !machine.holders().is_empty() && now < place_expected_by {

@@ -4,7 +4,7 @@ use anyhow::Error;
 
 use super::daily_mail::{self, DailyMail};
 use super::destination::{previous_text, replace};
-use super::listing::{FormerKeys, RowFilter, last_success, read_overview, read_runs};
+use super::listing::{FormerKeys, Purpose, RowFilter, last_success, read_overview, read_runs};
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
@@ -58,6 +58,7 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     // A scrape must not grow with every key that was ever used.
     let mut filter = RowFilter::default();
     filter.former_keys = FormerKeys::None;
+    filter.purpose = Purpose::Diagnosis;
     let mut overview = read_overview(session, &filter)?;
     if let Some(unread) = &overview.unread {
         // Fail rather than omit series: Prometheus would resolve the alerts of missing series.
@@ -65,7 +66,7 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     }
 
     let keys = args.keys.get();
-    read_runs(session, &keys, &mut overview)?;
+    read_runs(session, &keys, Purpose::Display, &mut overview)?;
     overview.judge();
 
     let mut named = Vec::new();

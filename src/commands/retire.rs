@@ -13,14 +13,14 @@ use crate::output;
 use crate::output::sentences::missed_times;
 use crate::records::Repeats;
 use crate::records::journal::Missed;
-use crate::schedule::ScheduleState;
+use crate::store::Declarations;
 use crate::system::clock;
 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let key = required_key(&args.key)?;
     let console = session.console;
     let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
-    let unreported_gap = unreported_gap(&mut session, key)?;
+    let declared = session.optional(|store| store.declarations(Some(key)))?;
 
     session.write(|store, _| store.amend(key, &Repeats::retire))?;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
@@ -66,32 +66,43 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         console.info(&text);
     }
 
-    if let Some(gap) = unreported_gap {
+    if let Some(gap) = unreported_gap(&declared) {
         let times = missed_times(gap, clock::host_time());
         console.advise(&format_args!(
             "you will no longer be alerted about its missed runs; most recently, it had no success {times}"
         ));
     }
-    advise_of_run_in_progress(&mut session, key);
+    advise_of_run_in_progress(&mut session, key, &declared);
     Ok(Exit::SUCCESS)
 }
 
 /// Returns the last missed due times if no alert has reported them. Retiring deletes them with the schedule.
-fn unreported_gap(session: &mut Session, key: &Key) -> Result<Option<Missed>, Error> {
-    let schedules = session.optional(|store| store.logbooks(Some(key)))?;
-    Ok(schedules
-        .first()
-        .and_then(ScheduleState::missed)
-        .filter(|gap| !gap.is_notified))
+fn unreported_gap(declared: &Declarations) -> Option<Missed> {
+    let gap = declared.schedules.first()?.missed()?;
+    if gap.is_notified { None } else { Some(gap) }
 }
 
-fn advise_of_run_in_progress(session: &mut Session, key: &Key) {
+fn advise_of_run_in_progress(session: &mut Session, key: &Key, declared: &Declarations) {
     let rows = session.rows(key).unwrap_or_default();
-    if let Some(run) = rows.iter().find(|row| row.is_running()) {
-        session.console.advise(&format_args!(
-            "{} is still running the job, and will record how it ends; retire the key again after \
-             that",
-            run.claimant.host
-        ));
-    }
+    let Some(run) = rows.iter().find(|row| row.is_running()) else {
+        return;
+    };
+
+    let host = &run.claimant.host;
+    let is_service = declared
+        .services
+        .iter()
+        .any(|service| service.is_up(&rows) || service.is_running(&rows));
+    let advice = if is_service {
+        format!(
+            "{host} is still running the service, and you will not be alerted if it goes down; \
+             restart the service to declare it again"
+        )
+    } else {
+        format!(
+            "{host} is still running the job, and will record how it ends; retire the key again \
+             after that"
+        )
+    };
+    session.console.advise(&advice);
 }

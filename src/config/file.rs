@@ -27,6 +27,12 @@ use crate::system::files::{expand_home, read_string};
 /// The configuration file for all users of a host.
 pub(crate) const SYSTEM_FILE: &str = "/etc/dblock/config.toml";
 
+/// The user's own configuration file, within the directory of the first variable that is set.
+const USER_FILES: [(&str, &str); 2] = [
+    ("XDG_CONFIG_HOME", "dblock/config.toml"),
+    ("HOME", ".config/dblock/config.toml"),
+];
+
 /// Returns the configuration file that the current user can write, and that cron's jobs will read.
 pub(crate) fn file_for_cron() -> &'static str {
     if geteuid().is_root() {
@@ -191,18 +197,25 @@ impl<T> FoundFile<T> {
         }
 
         let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
-        let user_file = environment
-            .within("XDG_CONFIG_HOME", "dblock/config.toml")
-            .or_else(|| environment.within("HOME", ".config/dblock/config.toml"));
-        for path in user_file.into_iter().chain([SYSTEM_FILE.into()]) {
+        let user_file = USER_FILES.into_iter().find_map(|(variable, name)| {
+            Some((Some(variable), environment.within(variable, name)?))
+        });
+        for (variable, path) in user_file.into_iter().chain([(None, SYSTEM_FILE.into())]) {
             let content = read(&path);
             match content.as_ref().map_err(io::Error::kind) {
-                Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
+                Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => continue,
                 // An inaccessible directory may hide a file. That matters only if the file
                 // would choose the store.
-                Err(ErrorKind::PermissionDenied) if has_store && !path.exists() => {}
-                _ => return Self::load(&path, content, "usual place"),
+                Err(ErrorKind::PermissionDenied) if has_store && !path.exists() => continue,
+                _ => {}
             }
+
+            if content.is_err()
+                && let Some(variable) = variable
+            {
+                check_may_enter(variable, environment)?;
+            }
+            return Self::load(&path, content, "usual place");
         }
         Ok(None)
     }
@@ -223,6 +236,29 @@ impl<T> FoundFile<T> {
             content,
             origin,
         }))
+    }
+}
+
+/// Fails if this user may not enter the directory in a variable. A service manager may leave another
+/// user's `HOME` in place, or hide it, so the file in there need not even exist.
+fn check_may_enter(variable: &str, environment: &Environment) -> Result<(), ConfigError> {
+    let Some(directory) = environment.get(variable).map(Path::new) else {
+        return Ok(());
+    };
+
+    match directory.join(".").metadata() {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            let what = format!(
+                "cannot look for a configuration file in {}",
+                directory.display()
+            );
+            let why = format!(
+                "{variable} names a directory that this user may not enter; correct {variable}, or \
+                 set DBLOCK_CONFIG to the file, such as {SYSTEM_FILE}"
+            );
+            Err(invalid(&what, why))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -111,10 +111,6 @@ impl<'a> Facts<'a> {
         })
     }
 
-    pub(crate) fn is_service_up(&self) -> bool {
-        self.service.is_some_and(|service| service.is_up(self.rows))
-    }
-
     /// Returns whether the rule for services is the only one that applies. A key that also has a
     /// schedule still has to keep that.
     pub(crate) fn is_only_a_service(&self) -> bool {

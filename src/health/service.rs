@@ -1,4 +1,4 @@
-//! The one rule for a key with `--service`: it must not be down for long. Exit statuses play no part.
+//! The one rule for a key with `--service`: it must not be down for long.
 
 use std::time::Duration;
 
@@ -8,10 +8,38 @@ use super::kind::DiagnosisKind;
 use crate::lock::{Holder, State};
 use crate::output::sentences::{at_host, note, obstacle};
 use crate::output::text::rough;
-use crate::records::{PROVEN, Service, ServiceRun};
+use crate::records::{PROVEN, PROVEN_IF_CLEAN, Service, ServiceRun};
 
 /// How long a service may be down. That allows for a deployment, or a takeover and the minute after it.
 pub(crate) const TOLERATED_DOWNTIME: Duration = Duration::from_secs(5 * 60);
+
+impl Facts<'_> {
+    /// Returns whether the key's service is up, or is just between two good runs. A worker that exits
+    /// every 55 s is never seen to be up, and yet its incident has to end.
+    pub(crate) fn is_service_up(&self) -> bool {
+        let Some(service) = self.service else {
+            return false;
+        };
+
+        let longest_gap = if service.is_running(self.rows) {
+            TOLERATED_DOWNTIME
+        } else {
+            PROVEN
+        };
+        service.is_up(self.rows)
+            || service
+                .since_good_run()
+                .is_some_and(|gap| gap < longest_gap)
+    }
+
+    /// Returns whether the key's service is up or starting.
+    pub(crate) fn is_service_alive(&self) -> bool {
+        self.is_service_up()
+            || self
+                .service
+                .is_some_and(|service| service.is_running(self.rows))
+    }
+}
 
 /// Diagnoses a service. Returns `None` if it is up, may be up again in time, or is in maintenance.
 pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
@@ -56,21 +84,27 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     };
 
     let since = facts.time(service.down_since());
-    let mut headline = format!("not up since {since}; {}", describe(facts, run));
-    let mut step = format!(
-        "check the service manager and its log, starting with {}",
-        run.host
-    );
+    let mut headline = format!("not up since {since}; {}", describe(facts, service, run));
+    let mut step = if has_exited_at_once(run) {
+        format!(
+            "check its command on {}: one that exits when its work is done needs --every, and a \
+             daemon has to stay in the foreground",
+            run.host
+        )
+    } else {
+        format!(
+            "check the service manager and its log, starting with {}",
+            run.host
+        )
+    };
+
     if is_starting {
         headline += &format!("; {} has just started it again", service.last_run().host);
     } else if let Some(row) = facts.obstacle() {
         headline += &format!("; the key is {}", obstacle(row));
         if service.is_stranger(row) {
-            headline += ", without --service";
-            step = format!(
-                "ask {} when that run will end; if it is the service, add --service to it",
-                at_host(&row.claimant)
-            );
+            headline += ", and that run has not reported as a service";
+            step = format!("look at the log of that run, by {}", at_host(&row.claimant));
         }
     }
 
@@ -79,10 +113,21 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     Diagnosis::new(DiagnosisKind::Down, &headline, &step).and(gone)
 }
 
-fn describe(facts: Facts<'_>, run: &ServiceRun) -> String {
+/// Returns whether a run exited with 0 by itself, too soon to count.
+fn has_exited_at_once(run: &ServiceRun) -> bool {
+    run.end.as_ref().is_some_and(|(ended_at, how)| {
+        how == "exit 0" && ended_at.since(run.started_at) < PROVEN_IF_CLEAN
+    })
+}
+
+fn describe(facts: Facts<'_>, service: &Service, run: &ServiceRun) -> String {
     let host = &run.host;
     let Some((ended_at, how)) = &run.end else {
-        return format!("it last ran on {host}, which then died or could not reach the store");
+        if service.has_expired(run, facts.rows) {
+            return format!("it last ran on {host}, which then died or could not reach the store");
+        }
+        let start = facts.time(run.started_at);
+        return format!("{host} started it at {start}, and has not reported its end");
     };
 
     let until = facts.time(*ended_at);
@@ -92,4 +137,26 @@ fn describe(facts: Facts<'_>, run: &ServiceRun) -> String {
     } else {
         format!("it last ran on {host}, until {until} ({how})")
     }
+}
+
+/// Replaces the advice for an overdue job whose key a service has taken over. Nothing but
+/// `dblock retire` removes the old schedule, and that removes the service too.
+pub(super) fn with_advice_on_old_schedule(diagnosis: Diagnosis, facts: Facts<'_>) -> Diagnosis {
+    let has_other_cause = matches!(
+        diagnosis.kind,
+        DiagnosisKind::Blocked | DiagnosisKind::Stuck
+    );
+    if !facts.is_service_alive() || !facts.is_overdue() || has_other_cause {
+        return diagnosis;
+    }
+
+    let headline = format!(
+        "{}; it now runs as a service, but still has its schedule",
+        diagnosis.headline
+    );
+    let retire = facts.suggester.on_key("retire", facts.key);
+    let restart = NextStep::Sentence("restart the service, which declares it again".to_owned());
+    Diagnosis::of_command(diagnosis.kind, &headline, &retire)
+        .and(FollowUp::new("then", "then", restart))
+        .warning_if(diagnosis.is_warning)
 }

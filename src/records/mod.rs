@@ -52,7 +52,9 @@ pub use retire::retire;
 pub(crate) use run_details::RunDetails;
 pub(crate) use runs::{JobEndCause, RecordedRunState, Run, TriedDue, mark_restarts_notified};
 pub(crate) use schedule_row::ScheduleRow;
-pub(crate) use service::{PROVEN, Service, ServiceReport, ServiceRun};
+pub(crate) use service::{
+    PROVEN, PROVEN_IF_CLEAN, Service, ServiceEnd, ServiceReport, ServiceRun, Uptime,
+};
 pub(crate) use settle::Resolved;
 pub use settle::note_end;
 pub(crate) use stamp::Stamp;

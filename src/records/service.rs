@@ -9,12 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use super::codec;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Grant, Holder, Key, Now, Owner, Phase, Row, SERVICE_SLOT};
+use crate::lock::{Grant, Holder, Key, Now, Owner, Phase, Row, SERVICE_SLOT, State};
 use crate::system::moment::StoreTime;
 
 /// How long a service's first process has to live before the service counts as up. From then on,
 /// its holder confirms that at the same interval.
 pub(crate) const PROVEN: Duration = Duration::from_secs(60);
+
+/// A run that ends cleanly counts after this long. It is no shorter because a failing liveness probe
+/// stops a worker after about 30 s, and that has to page.
+pub(crate) const PROVEN_IF_CLEAN: Duration = Duration::from_secs(40);
 
 /// With texts of this length, two runs fit into the row even if each character has to be escaped.
 const TEXT_CHARS: usize = 64;
@@ -72,6 +76,24 @@ impl Service {
         owner.is_some_and(|owner| is_live(owner, holders))
     }
 
+    /// Returns how long ago a run that counted as up has ended, unless another run has ended since.
+    pub(crate) fn since_good_run(&self) -> Option<Duration> {
+        let record = &self.record;
+        let has_ended = record.confirmed_by.is_none() && record.up_until == record.confirmed_at;
+        // The declaration sets the same times, at the start of the very first run.
+        let oldest = self.previous_run().unwrap_or(self.last_run());
+        let is_only_declared = oldest.started_at == record.confirmed_at;
+        let has_later_end = self
+            .runs()
+            .filter_map(|run| run.end.as_ref())
+            .any(|(at, _)| *at > record.confirmed_at);
+
+        if !has_ended || is_only_declared || has_later_end {
+            return None;
+        }
+        Some(self.now.since(record.confirmed_at))
+    }
+
     /// Returns when a service that is not up was last up, or else when it was declared.
     pub(crate) fn down_since(&self) -> StoreTime {
         self.record.up_until.min(self.now)
@@ -103,16 +125,37 @@ impl Service {
         self.record.previous.as_ref()
     }
 
+    fn runs(&self) -> impl Iterator<Item = &ServiceRun> {
+        self.previous_run().into_iter().chain([self.last_run()])
+    }
+
     /// Returns whether the latest run is still going on.
     pub(crate) fn is_running(&self, holders: &[Holder]) -> bool {
         let run = self.last_run();
         run.end.is_none() && is_live(&run.owner, holders)
     }
 
-    /// Returns whether a lease belongs to a run without `--service`, as it has had time to report.
+    /// Returns whether a run is known to have let its lease expire. A missing row alone does not show
+    /// that, because the release can be quicker than the run's last report.
+    pub(crate) fn has_expired(&self, run: &ServiceRun, holders: &[Holder]) -> bool {
+        let row = holders
+            .iter()
+            .find(|row| row.grant.owner.as_str() == run.owner);
+        match row {
+            Some(row) => row.state == State::Expired,
+            None => {
+                let has_confirmed = self.record.confirmed_by.as_ref() == Some(&run.owner);
+                has_confirmed && self.record.up_until <= self.now
+            }
+        }
+    }
+
+    /// Returns whether a holder has had time to report as the service, and has not. It may lack
+    /// `--service`, or be unable to open its second connection.
     pub(crate) fn is_stranger(&self, lease: &Holder) -> bool {
-        let mut runs = self.previous_run().into_iter().chain([self.last_run()]);
-        let is_known = runs.any(|run| run.owner == lease.grant.owner.as_str());
+        let is_known = self
+            .runs()
+            .any(|run| run.owner == lease.grant.owner.as_str());
         lease.state.is_live() && lease.held >= PROVEN && !is_known
     }
 
@@ -168,6 +211,40 @@ fn lease_of<'a>(owner: &str, holders: &'a [Holder]) -> Option<&'a Holder> {
         .find(|row| row.grant.owner.as_str() == owner && row.state.is_live())
 }
 
+/// How long a service's first process has lived, and why it has ended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Uptime {
+    pub lasted: Duration,
+    pub end: ServiceEnd,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ServiceEnd {
+    /// It exited by itself, with 0 or a status of `--success-exit`.
+    Succeeded,
+    /// It exited with another status, or was killed.
+    Failed,
+    /// dblock was asked to stop it, this long after its start.
+    Stopped {
+        after: Duration,
+    },
+    LostLease,
+}
+
+impl Uptime {
+    /// Returns whether the service counts as having been up until this run ended.
+    pub(crate) fn counts(self) -> bool {
+        match self.end {
+            ServiceEnd::LostLease => false,
+            _ if self.lasted >= PROVEN => true,
+            ServiceEnd::Succeeded => self.lasted >= PROVEN_IF_CLEAN,
+            // A slow shutdown must not make up for an early stop.
+            ServiceEnd::Stopped { after } => after >= PROVEN_IF_CLEAN,
+            ServiceEnd::Failed => false,
+        }
+    }
+}
+
 /// What the holder of a service tells the store.
 #[derive(Clone, Debug)]
 pub(crate) struct ServiceReport {
@@ -176,7 +253,7 @@ pub(crate) struct ServiceReport {
     /// Whether the store has yet to hear of this run. Only such a report declares the service, so a
     /// running holder never undoes `dblock retire`.
     pub is_first: bool,
-    /// Whether the first process has lived for [`PROVEN`], and has not lost its lease.
+    /// Whether the first process has lived for [`PROVEN`] or, if it has ended, [counts](Uptime::counts).
     pub is_proven: bool,
     /// How that process has ended, once it has.
     pub end: Option<String>,
@@ -276,6 +353,19 @@ mod tests {
         );
         assert_eq!(codec::encode(&codec::decode::<Record>(json)), json);
         assert_eq!(SERVICE_SLOT, 59_994);
+    }
+
+    #[test]
+    fn neither_a_slow_shutdown_nor_a_lost_lease_makes_a_run_count() {
+        let counts = |seconds, end| {
+            let lasted = Duration::from_secs(seconds);
+            Uptime { lasted, end }.counts()
+        };
+        let after = Duration::from_secs(30);
+
+        assert!(!counts(55, ServiceEnd::Stopped { after }));
+        assert!(!counts(600, ServiceEnd::LostLease));
+        assert!(counts(60, ServiceEnd::Failed));
     }
 
     #[test]

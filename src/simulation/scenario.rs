@@ -13,6 +13,7 @@ use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind, Terms, Ttl};
 use crate::records::Condition;
 use crate::schedule::{Every, ScheduledStart};
+use crate::system::processes::Scope;
 
 /// Host clock drifts in parts per thousand, which the safety margin must cover.
 const DRIFTS: [i32; 3] = [0, 5, -5];
@@ -93,7 +94,11 @@ pub(super) fn contention(mut dice: Dice) -> World {
     let mut options = Options::new(ttl, terms);
     options.wait_limit = dice.pick(&[WaitLimit::None, WaitLimit::For(2 * ttl), WaitLimit::Forever]);
     options.plan.kill_mode = dice.pick(&[KillMode::All, KillMode::Mixed]);
-    options.plan.leftovers = dice.pick(&[Leftovers::Wait, Leftovers::Kill, Leftovers::Leave]);
+    options.plan.leftovers = dice.pick(&[
+        Leftovers::Wait,
+        Leftovers::Kill(Scope::Group),
+        Leftovers::Leave,
+    ]);
     options.plan.timeout = dice.pick(&[None, Some(ttl)]);
     let mut world = World::new(options, dice);
     for id in 0..world.dice.pick(&[2, 3, 5]) {

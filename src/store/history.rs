@@ -106,11 +106,11 @@ pub struct Recent {
 impl Recent {
     /// Reads the last `per_key` entries and successes of each key that has any. `last_entries` is the
     /// store's method of that name. `successes_in` says where a key's older successes can be, so that
-    /// the search can skip a year of failures.
+    /// the search can skip a year of failures. If it returns `None`, they are not needed.
     pub(crate) fn read(
         keys: &[Key],
         per_key: u32,
-        successes_in: impl Fn(&Key) -> Span,
+        successes_in: impl Fn(&Key) -> Option<Span>,
         mut last_entries: impl FnMut(&[(Key, Span)], Ends) -> Result<Vec<Entry>>,
     ) -> Result<HashMap<Key, Self>> {
         let whole: Vec<_> = keys.iter().map(|key| (key.clone(), Span::ALL)).collect();
@@ -123,14 +123,22 @@ impl Recent {
 
         let mut searches = Vec::new();
         for (key, past) in &mut found {
-            if !needs_search_for_successes(&past.entries, per_key) {
-                past.successes = past.entries.clone();
-                past.successes.retain(Entry::succeeded);
-            } else if past.entries.iter().any(Entry::succeeded) {
-                // That success may be newer than what the caller knows.
-                searches.push((key.clone(), Span::ALL));
+            let span = if needs_search_for_successes(&past.entries, per_key) {
+                successes_in(key)
             } else {
-                searches.push((key.clone(), successes_in(key)));
+                None
+            };
+
+            match span {
+                // That success may be newer than what the caller knows.
+                Some(_) if past.entries.iter().any(Entry::succeeded) => {
+                    searches.push((key.clone(), Span::ALL));
+                }
+                Some(span) => searches.push((key.clone(), span)),
+                None => {
+                    past.successes = past.entries.clone();
+                    past.successes.retain(Entry::succeeded);
+                }
             }
         }
 

@@ -301,7 +301,7 @@ impl<B: Backend> Store for B {
         Recent::read(
             keys,
             per_key,
-            |_| Span::ALL,
+            |_| Some(Span::ALL),
             |searches, ends| Store::last_entries(self, searches, ends, per_key),
         )
     }

@@ -14,7 +14,9 @@ use anyhow::Error;
 use self::files::{MemoryFile, OutageMark};
 use self::ledger_lock::LedgerLock;
 use self::recipient::{Recipient, Undelivered};
-use super::listing::{FormerKeys, RowFilter, keys_in_use, read_overview_with_output, read_runs};
+use super::listing::{
+    FormerKeys, Purpose, RowFilter, keys_in_use, read_overview_with_output, read_runs,
+};
 use super::session::Session;
 use crate::alert::{Effects, HostMemory, KeyUpdate, Plan, Reading, Report, Round, StoredLedger};
 use crate::cli::AlertArgs;
@@ -206,6 +208,7 @@ impl Host {
         let (watched_keys, unreported_time) = round.keys_to_read(&stored);
         filter.watched_keys = watched_keys.into_iter().collect();
         filter.former_keys = FormerKeys::FailedWithin(unreported_time);
+        filter.purpose = Purpose::Diagnosis;
         let mut overview = read_overview_with_output(&mut self.session, filter)?;
         if self.follow_moved_store(round, &overview) {
             // Read again, because what to read depends on the host's memory.
@@ -214,7 +217,7 @@ impl Host {
 
         self.read_fresh_ends_again(&mut overview, stored.now)?;
         if let Some(keys) = round.runs_to_read(&overview)? {
-            read_runs(&mut self.session, &keys, &mut overview)?;
+            read_runs(&mut self.session, &keys, Purpose::Diagnosis, &mut overview)?;
         }
         for (key, query) in stored.histories_to_read(&overview) {
             if let Some(past) = overview.pasts.get_mut(&key) {
@@ -248,7 +251,8 @@ impl Host {
     ) -> Result<(), Error> {
         let keys = overview.troubled_keys_with_end_since(began - LONGEST_COMMIT);
         if !keys.is_empty() {
-            let filter = RowFilter::of_keys(keys.clone());
+            let mut filter = RowFilter::of_keys(keys.clone());
+            filter.purpose = Purpose::Diagnosis;
             let newer = read_overview_with_output(&mut self.session, &filter)?;
             overview.update(&keys, newer);
         }

@@ -98,7 +98,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     // Skips and schedules are not kept by host.
     if query.host.is_none() {
         overview.schedules = session.schedules(None)?;
-        listing::read_runs(session, &listed, &mut overview)?;
+        listing::read_runs(session, &listed, listing::Purpose::Display, &mut overview)?;
     }
     overview.now = clock::host_time();
 

@@ -259,6 +259,8 @@ fn draw(
     let since = if is_whole { reach(query, from) } else { None };
     let now = clock::host_time().taken_as_store_time().unix_millis();
     let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
+    let failed = timeline.failed_runs_of_services(&overview);
+    timeline.excuse(&stopped_runs(&mut session, &failed)?);
     // A due time belongs to no host.
     if grouping == LanesArg::Key && query.host.is_none() {
         timeline.add_troubles(&overview);
@@ -286,6 +288,20 @@ fn draw(
         ));
     }
     Ok(())
+}
+
+/// Returns those of the runs that dblock was asked to stop.
+fn stopped_runs(session: &mut Session, runs: &[Grant]) -> Result<HashSet<Grant>, Error> {
+    if runs.is_empty() {
+        return Ok(HashSet::new());
+    }
+
+    let contexts = session.optional(|store| store.contexts(runs))?;
+    Ok(contexts
+        .into_iter()
+        .filter(|(_, context)| context.details.stopped_by.is_some())
+        .map(|(grant, _)| grant)
+        .collect())
 }
 
 /// Prints one line for each entry, then polls for new ones.

@@ -3,6 +3,7 @@
 use wildmatch::WildMatch;
 
 use super::former_keys::FormerKeys;
+use super::runs::Purpose;
 use crate::cli::StatusArgs;
 use crate::commands::destination::screen;
 use crate::health::{Overview, Past};
@@ -24,6 +25,7 @@ pub(in crate::commands) struct RowFilter {
     pub(in crate::commands) former_keys: FormerKeys,
     /// Additional history-only keys that the caller needs.
     pub(in crate::commands) watched_keys: Vec<Key>,
+    pub(in crate::commands) purpose: Purpose,
 }
 
 impl RowFilter {
@@ -47,6 +49,11 @@ impl RowFilter {
             all: args.all,
             former_keys,
             watched_keys: Vec::new(),
+            purpose: if args.check {
+                Purpose::Diagnosis
+            } else {
+                Purpose::Display
+            },
         }
     }
 

@@ -109,7 +109,7 @@ fn read_other_tables(
     if filter.keys.is_empty() {
         read_runs_of_all_keys(session, filter, overview)
     } else {
-        read_runs(session, &filter.keys, overview)
+        read_runs(session, &filter.keys, filter.purpose, overview)
     }
 }
 

@@ -20,6 +20,17 @@ const COUNTERS: u32 = 10_000;
 /// How long after its record in the schedule a success may reach the history, with the release.
 const LATE_RELEASE: Duration = Duration::from_secs(3600);
 
+/// What the runs are read for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::commands) enum Purpose {
+    /// Each key's last success is shown.
+    #[default]
+    Display,
+    /// Only the diagnoses are used. That of a service needs no success, which may lie behind weeks
+    /// of crashes.
+    Diagnosis,
+}
+
 /// Adds the runs of every key that passes the filter. Most keys are neither busy nor overdue, and
 /// for those one entry is enough if it is a success.
 pub(super) fn read_runs_of_all_keys(
@@ -32,7 +43,7 @@ pub(super) fn read_runs_of_all_keys(
         .into_iter()
         .cloned()
         .partition(|key| is_busy_or_overdue(overview, key));
-    read_runs(session, &urgent, overview)?;
+    read_runs(session, &urgent, filter.purpose, overview)?;
 
     let mut former = former_keys::find(session, filter.former_keys)?;
     former.keys.extend(filter.watched_keys.iter().cloned());
@@ -55,7 +66,7 @@ pub(super) fn read_runs_of_all_keys(
             }
         }
     }
-    read_runs(session, &failed, overview)
+    read_runs(session, &failed, filter.purpose, overview)
 }
 
 fn is_busy_or_overdue(overview: &Overview, key: &Key) -> bool {
@@ -73,11 +84,17 @@ fn is_busy_or_overdue(overview: &Overview, key: &Key) -> bool {
 pub(in crate::commands) fn read_runs(
     session: &mut Session,
     keys: &[Key],
+    purpose: Purpose,
     overview: &mut Overview,
 ) -> Result<(), Error> {
     for keys in keys.chunks(KEYS as usize) {
         let recent = session.optional(|store| {
-            let successes_in = |key: &Key| span_of_successes(overview, key);
+            let successes_in = |key: &Key| {
+                if purpose == Purpose::Diagnosis && overview.facts(key).is_only_a_service() {
+                    return None;
+                }
+                Some(span_of_successes(overview, key))
+            };
             Recent::read(keys, RUNS, successes_in, |searches, ends| {
                 let searches = with_next_runs(store, searches)?;
                 store.last_entries(&searches, ends, RUNS)

@@ -1,5 +1,7 @@
-//! Limits what cron mails about a scheduled job while this host cannot use the store, or cannot start the
-//! job's program. The host says so once, and again each day.
+//! Limits what cron mails about a lasting problem of a scheduled job, or of a service that cron starts.
+//! The host reports it once, and again each day.
+
+use std::time::Duration;
 
 use crate::commands::daily_mail::{DailyMail, MailRole, REMARK};
 use crate::commands::refusal::Refused;
@@ -8,12 +10,17 @@ use crate::lease::acquire::Refusal;
 use crate::lock::Key;
 use crate::schedule::ScheduledStart;
 use crate::store::Endpoint;
+use crate::system::clock;
 
+/// Each problem has its own file. For example, a run that finds the job done shows that the store
+/// works, but not that the program does.
 pub(super) struct RunMail {
+    /// This host cannot use the store.
     store: DailyMail,
-    /// Limits mail about a program that cannot be started. It needs its own file, because a start
-    /// that finds the job done shows that the store works, but not that the program does.
+    /// The program of a scheduled job cannot be started.
     program: DailyMail,
+    /// A service sends itself into the background.
+    pub(super) daemon: DailyMail,
 }
 
 impl RunMail {
@@ -21,6 +28,7 @@ impl RunMail {
         Self {
             store: DailyMail::of_key("dblock-outage", key, store, host),
             program: DailyMail::of_key("dblock-not-started", key, store, host),
+            daemon: DailyMail::of_key("dblock-daemon", key, store, host),
         }
     }
 
@@ -30,14 +38,18 @@ impl RunMail {
         refusal: &Refusal,
         start: Option<&ScheduledStart>,
     ) -> Option<MailRole> {
-        let start = start?;
-        match refusal {
-            Refusal::Failed(_) => return self.store.role_of(start.started, start.period()),
+        match (refusal, start) {
+            (Refusal::Failed(_), Some(start)) => self.store.role_of(start.started, start.period()),
+            (Refusal::Failed(_) | Refusal::WaitEndedInOutage(_), None) => {
+                self.store.role_of(clock::host_time(), Duration::ZERO)
+            }
             // An interrupted wait, as in a shutdown, does not show that the outage is over.
-            Refusal::Interrupted(_) => {}
-            _ => self.store.reset(),
+            (Refusal::Interrupted(_), _) => None,
+            _ => {
+                self.store.reset();
+                None
+            }
         }
-        None
     }
 
     /// Like `role_of`, for a start that got the lock. Call this after the release, because a hung
@@ -47,9 +59,12 @@ impl RunMail {
         outcome: &Outcome,
         start: Option<&ScheduledStart>,
     ) -> Option<MailRole> {
-        let start = start?;
-        self.store.reset();
+        // A service may have lost its lease in the very outage that later starts have reported.
+        if start.is_some() || !matches!(outcome, Outcome::Lost(..)) {
+            self.store.reset();
+        }
 
+        let start = start?;
         if let Outcome::NotStarted(_) = outcome {
             return self.program.role_of(start.started, start.period());
         }

@@ -92,7 +92,7 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     setup.scheduled_start = obtained.scheduled_start;
 
     // Run, or explain why not.
-    let mail = if console.mailed {
+    let mail = if console.mailed || spec.is_service_under_cron(console) {
         Some(RunMail::of(&claim.key, store, &setup.claimant.host))
     } else {
         None

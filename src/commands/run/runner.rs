@@ -82,6 +82,7 @@ impl<'a> Runner<'a> {
             let host = setup.claimant.host.clone();
             Some(ServiceReporter::new(
                 settings,
+                spec.plan,
                 grant.clone(),
                 host,
                 setup.console,
@@ -148,7 +149,7 @@ impl<'a> Runner<'a> {
         events.dismiss_store();
         self.setup.guard.dismiss();
         if let Some(service) = self.service {
-            service.finish(&outcome);
+            service.finish(&outcome, mail.as_ref().map(|mail| &mail.daemon));
         }
 
         let role = mail.and_then(|mail| mail.role_after(&outcome, start));
@@ -237,8 +238,8 @@ impl<'a> Runner<'a> {
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
 
             actions.extend(machine.handle_all(events, now));
-            if let (Some(service), Some(ended)) = (&self.service, ended) {
-                service.ended(ended, &machine);
+            if let Some(service) = &mut self.service {
+                service.observe(ended, &machine);
             }
         }
     }
@@ -303,7 +304,12 @@ impl<'a> Runner<'a> {
             Report::Continued => Event::JobContinued,
             Report::Interrupted(number) => Event::JobInterrupted(number),
             Report::Ended(ended) => Event::JobEnded(ended),
-            Report::Left => Event::JobLeft,
+            Report::Left => {
+                if let Some(service) = &mut self.service {
+                    service.note_leftovers();
+                }
+                Event::JobLeft
+            }
             Report::Expired => Event::GuardExpired,
             Report::Survivors(pids) => {
                 let why = self.survivors_to_report.take()?;
@@ -437,7 +443,10 @@ impl<'a> Runner<'a> {
             variables.push((name.to_owned(), value));
         }
 
-        self.setup.guard.start(variables, deadline)
+        let scope = self.spec.plan.scope();
+        self.setup
+            .guard
+            .start_with_scope(variables, deadline, scope)
     }
 
     /// Suspends dblock along with the job, until both are continued. If the shell that could

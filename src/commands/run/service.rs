@@ -1,4 +1,4 @@
-//! Tells the store whether a service is up.
+//! Follows the run of a service, and tells the store whether it is up.
 //!
 //! The reports have a thread and a connection of their own, so a write that hangs cannot delay a
 //! renewal or a kill.
@@ -8,39 +8,57 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
+use crate::commands::daily_mail::{self, DailyMail};
 use crate::config::Settings;
 use crate::job::outcome::{JobLease, Outcome};
-use crate::job::supervisor::Supervisor;
-use crate::lock::Grant;
+use crate::job::supervisor::{RunPlan, Supervisor};
+use crate::lock::{Grant, Key};
 use crate::output::Console;
-use crate::records::{PROVEN, ServiceReport};
+use crate::records::{PROVEN, ServiceEnd, ServiceReport, Uptime};
 use crate::store::{Endpoint, Limits, Store, StoreError};
 use crate::system::clock::{self, Tick};
-use crate::system::processes::Ended;
+use crate::system::processes::{Ended, Scope};
 use crate::system::signals;
 
 /// How long dblock delays its exit for the last report. A service that crashes at once has to be
 /// declared all the same.
 const LAST_REPORT: Duration = Duration::from_secs(5);
 
+/// How long a program may take to send itself into the background.
+const TIME_TO_DAEMONISE: Duration = Duration::from_secs(10);
+
 /// The main thread's side. It never waits until the lease has ended.
 pub(super) struct ServiceReporter {
     /// The writer, until the service's first process has started.
     writer: Option<Writer>,
-    ends: Sender<End>,
+    ends: Sender<LastReport>,
     /// Disconnects when the writer is done.
     done: Receiver<()>,
+    key: Key,
+    plan: RunPlan,
+    console: Console,
+    started_at: Tick,
+    /// How long the service had run when dblock was asked to stop it.
+    stopped_after: Option<Duration>,
+    has_exited_at_once: bool,
+    has_leftovers: bool,
 }
 
-/// The end of the service's first process.
-struct End {
-    at: Tick,
+/// What the store is told about the end of the service's first process.
+struct LastReport {
     how: String,
-    has_lost_lease: bool,
+    counts_as_up: bool,
 }
 
 impl ServiceReporter {
-    pub(super) fn new(settings: &Settings, grant: Grant, host: String, console: Console) -> Self {
+    pub(super) fn new(
+        settings: &Settings,
+        plan: RunPlan,
+        grant: Grant,
+        host: String,
+        console: Console,
+    ) -> Self {
+        let key = grant.key.clone();
         let (ends, end) = mpsc::channel();
         let (done_sender, done) = mpsc::channel();
         let writer = Writer {
@@ -66,6 +84,13 @@ impl ServiceReporter {
             writer: Some(writer),
             ends,
             done,
+            key,
+            plan,
+            console,
+            started_at: clock::now(),
+            stopped_after: None,
+            has_exited_at_once: false,
+            has_leftovers: false,
         }
     }
 
@@ -75,42 +100,71 @@ impl ServiceReporter {
             return;
         };
 
-        let console = writer.console;
         let started_at = clock::now();
+        self.started_at = started_at;
         let spawned = thread::Builder::new()
             .name("service".into())
             .spawn(move || writer.run(started_at));
         if let Err(error) = spawned {
-            warn(console, &error);
+            warn(self.console, &error);
         }
     }
 
-    /// Reports the end of the first process. Its children may hold the lease for much longer.
-    pub(super) fn ended(&self, ended: Ended, machine: &Supervisor) {
+    /// Follows a step of the supervisor. If the first process has `ended`, that is reported at once,
+    /// because its children may hold the lease for much longer.
+    pub(super) fn observe(&mut self, ended: Option<Ended>, machine: &Supervisor) {
+        let lasted = clock::now() - self.started_at;
+        if machine.stop_signal().is_some() {
+            self.stopped_after.get_or_insert(lasted);
+        }
+        let Some(ended) = ended else {
+            return;
+        };
+
         let has_lost_lease = matches!(machine.standing(), JobLease::Lost);
+        let end = match self.stopped_after {
+            _ if has_lost_lease => ServiceEnd::LostLease,
+            Some(after) => ServiceEnd::Stopped { after },
+            None if self.plan.accepted.is_success(&Outcome::Ended(ended)) => ServiceEnd::Succeeded,
+            None => ServiceEnd::Failed,
+        };
+        self.has_exited_at_once =
+            end == ServiceEnd::Succeeded && ended == Ended::Exited(0) && lasted < TIME_TO_DAEMONISE;
+
         let how = match (machine.stop_signal(), ended) {
             _ if has_lost_lease => "its lease was lost or revoked".to_owned(),
             (Some(number), _) => format!("stopped by {}", signals::name(number)),
             (None, Ended::Exited(status)) => format!("exit {status}"),
             (None, Ended::Signaled(number)) => signals::name(number),
         };
-        self.send_end(how, has_lost_lease);
+        self.send_end(how, Uptime { lasted, end }.counts());
     }
 
-    /// Waits for the last report. The `outcome` counts only if no end of a process was reported.
-    pub(super) fn finish(mut self, outcome: &Outcome) {
+    /// Notes that other processes have outlived the first one.
+    pub(super) fn note_leftovers(&mut self) {
+        self.has_leftovers = true;
+    }
+
+    /// Waits for the last report, and tells the user if the service seems to be a daemon. The
+    /// `outcome` counts only if no end of a process was reported.
+    pub(super) fn finish(mut self, outcome: &Outcome, mail: Option<&DailyMail>) {
         self.started();
-        self.send_end(outcome.ending().as_str().to_owned(), true);
+        self.send_end(outcome.ending().as_str().to_owned(), false);
         self.done.recv_timeout(LAST_REPORT).ok();
+
+        let has_stopped_leftovers = self.has_leftovers && self.plan.scope() == Scope::Tree;
+        if self.has_exited_at_once && has_stopped_leftovers {
+            let line = format!(
+                "the service \"{}\" exited at once and left processes behind, so dblock stopped \
+                 them; the worker has to stay in the foreground",
+                self.key
+            );
+            daily_mail::warn(mail, self.console, &line);
+        }
     }
 
-    fn send_end(&self, how: String, has_lost_lease: bool) {
-        let end = End {
-            at: clock::now(),
-            how,
-            has_lost_lease,
-        };
-        self.ends.send(end).ok();
+    fn send_end(&self, how: String, counts_as_up: bool) {
+        self.ends.send(LastReport { how, counts_as_up }).ok();
     }
 }
 
@@ -121,7 +175,7 @@ struct Writer {
     store: Option<Box<dyn Store>>,
     report: ServiceReport,
     console: Console,
-    end: Receiver<End>,
+    end: Receiver<LastReport>,
     _done: Sender<()>,
 }
 
@@ -145,7 +199,7 @@ impl Writer {
             }
         };
 
-        self.report.is_proven = end.at - started_at >= PROVEN && !end.has_lost_lease;
+        self.report.is_proven = end.counts_as_up;
         self.report.end = Some(end.how);
         self.write().ok();
     }

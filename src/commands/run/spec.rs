@@ -16,16 +16,17 @@ use crate::job::child::{JobSpec, shell_needed};
 use crate::job::outcome::{Accepted, Outcome, Unstarted};
 use crate::job::supervisor::{KillMode, Leftovers, RunPlan};
 use crate::lease::Timeline;
-use crate::lease::acquire::Refusal;
+use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lease::call::Call;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, End, Entry, Grant, Kind, TimeLimit, Ttl};
-use crate::output;
+use crate::output::{self, Console};
 use crate::records::{Condition, JobIdentity, Origin, RunDetails};
 use crate::schedule::{
     Every, Preference, Remarks, RunPolicy, ScheduledStart, StartIdentity, Trigger,
 };
 use crate::store::RunContext;
+use crate::system::processes::Scope;
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
 use crate::views::DueTimes;
@@ -134,6 +135,13 @@ impl RunSpec {
 
     pub(super) fn is_scheduled(&self) -> bool {
         self.every.is_some()
+    }
+
+    /// Returns whether this is a service that cron tries to start every minute, and would mail about
+    /// just as often.
+    pub(super) fn is_service_under_cron(&self, console: Console) -> bool {
+        let does_not_wait = self.claim.wait_limit == WaitLimit::None;
+        self.claim.is_service && does_not_wait && console.quiet && console.is_unattended()
     }
 
     /// Describes this start and finds its due time, if the job is a scheduled one.
@@ -292,7 +300,9 @@ fn plan(args: &RunOptions) -> RunPlan {
         accepted: Accepted::new(&args.success_exit),
         leftovers: match args.leftovers {
             LeftoversArg::Wait => Leftovers::Wait,
-            LeftoversArg::Kill => Leftovers::Kill,
+            // A worker may give each task a group of its own, which must not run beside the standby.
+            LeftoversArg::Kill if args.service => Leftovers::Kill(Scope::Tree),
+            LeftoversArg::Kill => Leftovers::Kill(Scope::Group),
             LeftoversArg::Leave => Leftovers::Leave,
         },
     }

@@ -1,7 +1,7 @@
 //! Finds what makes a crontab look better than it is: a failure that counts as a success, an alert
 //! that nobody gets, a preference, a time zone or an option without effect, a check that chooses the
 //! host, a variable that cron refuses or must not mail, a slip in dblock's arguments, a TTL that outlasts
-//! the next run, or a job that gives up when it sees dblock in `ps`.
+//! the next run, a job that gives up when it sees dblock in `ps`, or a service whose standbys pile up.
 //!
 //! Releases have passed such crontabs even with `--strict`, and deployments depend on that. So
 //! nothing here changes an exit status.
@@ -46,6 +46,7 @@ pub(crate) fn advice(table: &Table<'_>, host: &dyn CronHost) -> Vec<Advice> {
         .chain(variables_as_programs(table))
         .chain(ttls_beyond_the_next_run(table))
         .chain(archivers_without_exec(table))
+        .chain(services_that_wait(table))
         .chain(on_calls)
         .chain(on_host_checks);
 
@@ -200,6 +201,25 @@ fn archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Line
         Some(job.note(
             "Matomo's core:archive does nothing, and exits with 0, if ps shows its command too \
              often; to have one copy less, write 'exec' before 'dblock run'",
+        ))
+    })
+}
+
+fn services_that_wait<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
+    table.jobs.iter().filter_map(|job| {
+        let locked = Locked::of(job)?;
+        locked.option("service")?;
+
+        // `@reboot` starts only one standby, and so does a line behind flock(1).
+        let is_repeated = matches!(times_of(job), Ok(Some(_)));
+        let has_flock = locked.before.iter().any(|word| word.file_name() == "flock");
+        let gives_up = locked.option("no-wait").is_some() || locked.value("wait").is_some();
+        if !is_repeated || has_flock || gives_up {
+            return None;
+        }
+
+        Some(job.note(
+            "each start of this service stays as another standby; add --no-wait --quiet --busy-exit 0",
         ))
     })
 }

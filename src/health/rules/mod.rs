@@ -53,6 +53,7 @@ pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 
     let diagnosis = RULES.iter().find_map(|rule| rule(facts))?;
+    let diagnosis = service::with_advice_on_old_schedule(diagnosis, facts);
     Some(with_note(diagnosis, facts))
 }
 

@@ -232,8 +232,8 @@ impl Job {
         }
     }
 
-    /// Returns whether no process is left to wait for: no member of the group or, after the tree
-    /// was terminated, no process of the tree.
+    /// Returns whether no process is left to wait for: no member of the group or, for a service and
+    /// after the tree was terminated, no process of the tree.
     #[must_use]
     pub fn is_over(&self) -> bool {
         if self.targets.is_whole_tree() {

@@ -123,8 +123,22 @@ impl Guard {
     /// Returns an error if the guard has died. No other can be forked, because there are
     /// threads by now.
     pub fn start(&mut self, set: Vec<(String, String)>, deadline: Tick) -> Result<(), StartFault> {
-        let deadline = deadline.since_boot();
-        if !self.order(&Order::Start { set, deadline }) {
+        self.start_with_scope(set, deadline, Scope::Group)
+    }
+
+    /// Like `start`, for a job that lasts until no process is left in `scope`.
+    pub(crate) fn start_with_scope(
+        &mut self,
+        set: Vec<(String, String)>,
+        deadline: Tick,
+        scope: Scope,
+    ) -> Result<(), StartFault> {
+        let order = Order::Start {
+            set,
+            deadline: deadline.since_boot(),
+            scope,
+        };
+        if !self.order(&order) {
             return Err(StartFault {
                 kind: Unstarted::NoProcess,
                 text: format!("{}; {}", Self::DIED_EARLY, Self::RUN_AGAIN),

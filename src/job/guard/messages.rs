@@ -10,10 +10,12 @@ use crate::system::processes::{Ended, Scope};
 /// A message from dblock to the guard.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Order {
-    /// Start the job with these variables, under this deadline.
+    /// Start the job with these variables, under this deadline. It lasts until no process is left
+    /// in `scope`.
     Start {
         set: Vec<(String, String)>,
         deadline: Duration,
+        scope: Scope,
     },
     /// The lease was renewed, and the deadline is later.
     Deadline(Duration),
@@ -58,7 +60,7 @@ pub enum Report {
     Interrupted(i32),
     /// The job's first process ended.
     Ended(Ended),
-    /// Other members of its process group still run.
+    /// Other processes that belong to the job still run.
     Left,
     /// The deadline has passed, and the job is being killed.
     Expired,

@@ -87,10 +87,19 @@ fn start_on_order(
     loop {
         clock::await_readable(&[channel.as_fd()], Duration::MAX)?;
         match channel.receive() {
-            Ok(Some(Order::Start { set, deadline })) => {
+            Ok(Some(Order::Start {
+                set,
+                deadline,
+                scope,
+            })) => {
                 let deadline = Tick::from_boot(deadline);
                 match Job::start_on(roster.clone(), spec, &set, deadline) {
                     Ok(job) => {
+                        // A later order could come too late: the group may be empty by then.
+                        if scope == Scope::Tree {
+                            job.targets().include_whole_tree();
+                        }
+
                         let report = Report::Started(job.leader().as_raw());
                         channel.send(&GuardMessage::Report(report));
                         return Ok(Some(Started {

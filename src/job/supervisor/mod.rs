@@ -411,7 +411,7 @@ impl Supervisor {
         });
     }
 
-    /// The first process has ended, and other members of its group still run.
+    /// The first process has ended, and other processes of the job still run.
     fn on_leftovers(&mut self, now: Tick, actions: &mut Vec<Action>) {
         if !matches!(self.phase, RunPhase::Running) {
             return;
@@ -419,8 +419,8 @@ impl Supervisor {
 
         match self.plan.leftovers {
             Leftovers::Wait => self.report_at = Some(now + REPORT_LEFTOVERS_AFTER),
-            Leftovers::Kill => {
-                actions.push(Action::Terminate(Scope::Group));
+            Leftovers::Kill(scope) => {
+                actions.push(Action::Terminate(scope));
                 self.begin_stop(StopReason::Leftovers, now + self.plan.kill_after);
             }
             Leftovers::Leave => {
@@ -583,7 +583,7 @@ impl Supervisor {
         }
 
         let scope = match stopping.why {
-            StopReason::Leftovers => Scope::Group,
+            StopReason::Leftovers => self.plan.scope(),
             StopReason::Signal | StopReason::Timeout | StopReason::Lost(_) => Scope::Tree,
         };
         actions.push(Action::Kill(scope));

@@ -30,7 +30,7 @@ pub(crate) enum Event {
     JobInterrupted(i32),
     /// The job's first process ended.
     JobEnded(Ended),
-    /// Other members of its process group still run.
+    /// Other processes that belong to the job still run.
     JobLeft,
     /// The guard kills the job, because it received no later deadline in time.
     GuardExpired,
@@ -97,13 +97,13 @@ pub(crate) enum Survivors {
     Unkillable,
 }
 
-/// The policy for processes that remain in the job's group after its first process exits.
+/// The policy for the processes that remain after the job's first process exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Leftovers {
-    /// Hold the lock until they end.
+    /// Hold the lock until those in the job's group end.
     Wait,
-    /// Terminate them.
-    Kill,
+    /// Terminate those in the job's group or, for a service, in its whole tree.
+    Kill(Scope),
     /// Release the lock, and leave them running.
     Leave,
 }
@@ -132,6 +132,16 @@ pub(crate) struct RunPlan {
     pub(crate) accepted: Accepted,
     /// Whether another host repeats a success that the store has not recorded.
     pub(crate) runs_once: bool,
+}
+
+impl RunPlan {
+    /// Returns which processes have to be gone before the job is over, if nothing has stopped it.
+    pub(crate) fn scope(&self) -> Scope {
+        match self.leftovers {
+            Leftovers::Kill(scope) => scope,
+            Leftovers::Wait | Leftovers::Leave => Scope::Group,
+        }
+    }
 }
 
 /// A message for the user.

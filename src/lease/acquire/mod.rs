@@ -194,6 +194,11 @@ impl Acquisition {
         self.store_contact.last_error()
     }
 
+    /// Returns whether the acquisition is giving up, and only waits for its last calls.
+    pub(crate) fn is_ending(&self) -> bool {
+        self.aborted.is_some() || matches!(self.activity, Activity::CleaningUp(_))
+    }
+
     /// Returns whether the acquisition is sleeping between two calls.
     pub(crate) fn is_pausing(&self) -> bool {
         matches!(self.activity, Activity::Pausing { .. })

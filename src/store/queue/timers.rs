@@ -47,6 +47,10 @@ pub(crate) const POLL_OUTSIDE_QUEUE: Duration = Duration::from_millis(3200);
 /// The shortest pause, for each place in the queue.
 const QUICK_POLL: Duration = Duration::from_millis(80);
 
+/// After this long without a move in the queue, no waiter polls faster than [`POLL`]. It may be a
+/// standby that stays for months.
+const QUIET: Duration = Duration::from_secs(25);
+
 /// The time for a look and a renewal, on a busy host or across a slow network.
 pub(super) const MARGIN: Duration = Duration::from_millis(1250);
 /// Covers the longest pause after an error, and a login.
@@ -122,6 +126,7 @@ fn by_place(view: &QueueView) -> Duration {
 /// the queue has moved, so that short jobs follow each other quickly.
 pub(super) fn between_polls(view: &QueueView, since_move: Option<Duration>) -> Duration {
     let longest = match view.wake {
+        Wake::Polls(longest) if since_move.is_some_and(|time| time >= QUIET) => longest.max(POLL),
         Wake::Polls(longest) => longest,
         Wake::ByServer { .. } => POLL,
     };

@@ -20,7 +20,7 @@ use super::waiting::reap;
 use crate::system::{clock, signals};
 
 /// The processes to terminate or kill.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Scope {
     /// The job's process group.
     Group,

@@ -23,7 +23,10 @@ impl<'a> Failures<'a> {
     /// Returns the failures of each key: ongoing ones first, then the most recent.
     pub(super) fn of(timeline: &HistoryChart<'a>) -> Vec<Self> {
         let mut keys: BTreeMap<&Key, Vec<&Entry>> = BTreeMap::new();
-        let leases = timeline.bars().filter_map(Bar::entry);
+        let leases = timeline
+            .bars()
+            .filter(|bar| !bar.is_excused())
+            .filter_map(Bar::entry);
         for entry in leases.chain(timeline.ends_of_failures.iter().copied()) {
             keys.entry(&entry.grant.key).or_default().push(entry);
         }

@@ -155,6 +155,11 @@ impl<'a> Bar<'a> {
         }
     }
 
+    /// Returns whether the run has failed only in that it was a service, and was asked to stop.
+    pub(super) fn is_excused(&self) -> bool {
+        self.glyph == Glyph::Succeeded && self.entry().is_some_and(Entry::failed)
+    }
+
     pub(super) fn length(&self) -> Duration {
         Duration::from_millis(self.to.abs_diff(self.from))
     }
@@ -273,6 +278,24 @@ impl<'a> HistoryChart<'a> {
             to,
             lanes,
             ends_of_failures,
+        }
+    }
+
+    /// Returns the runs of services that look like failures, but may have been asked to stop.
+    pub(crate) fn failed_runs_of_services(&self, overview: &Overview) -> Vec<Grant> {
+        self.bars()
+            .filter(|bar| bar.glyph == Glyph::Failed)
+            .filter(|bar| overview.facts(&bar.grant.key).is_only_a_service())
+            .map(|bar| bar.grant.clone())
+            .collect()
+    }
+
+    /// Draws these runs as good ones. A service never ends by itself, so a stop is its normal end.
+    pub(crate) fn excuse(&mut self, stopped: &HashSet<Grant>) {
+        let bars = self.lanes.values_mut().flat_map(|lane| &mut lane.bars);
+        for bar in bars.filter(|bar| stopped.contains(bar.grant)) {
+            bar.glyph = Glyph::Succeeded;
+            bar.is_resolved = false;
         }
     }
 

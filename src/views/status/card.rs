@@ -62,7 +62,7 @@ pub(crate) fn card(
         }
     }
 
-    card.service(facts);
+    card.service(facts, diagnosis);
     card.queue(facts, overview.skips.get(key));
     card.runs(facts, overview.outputs.get(key));
     for mark in &overview.marks {
@@ -247,7 +247,7 @@ impl Card {
     }
 
     /// Says whether a service is up.
-    fn service(&mut self, facts: Facts<'_>) {
+    fn service(&mut self, facts: Facts<'_>, diagnosis: Option<&Diagnosis>) {
         let Some(service) = facts.service else {
             return;
         };
@@ -257,6 +257,8 @@ impl Card {
             "up".to_owned()
         } else if service.is_running(facts.rows) {
             "starting; it counts as up after a minute".to_owned()
+        } else if diagnosis.is_some_and(|diagnosis| diagnosis.headline.contains(&since)) {
+            "down".to_owned()
         } else {
             format!("not up since {since}")
         };

@@ -588,6 +588,31 @@ fn denied_user_learns_who_may_read_the_files() {
     }
 }
 
+/// supervisord changes the user but keeps `HOME`, and `ProtectHome=true` hides it.
+#[test]
+fn a_home_that_cannot_be_entered_is_named_and_both_remedies_work() {
+    if !nix::unistd::geteuid().is_root() {
+        return skipped("only root can give a directory away");
+    }
+    let directory = crate::support::cleanup::directory();
+    let set_up = "mkdir -p closed own/.config/dblock && chmod 700 closed && chown 65534 closed && \
+                  echo \"url = 'sqlite:$PWD/locks.db'\" >own/.config/dblock/config.toml";
+    Dblock::shell(set_up).cwd(directory.path()).run().code(0);
+
+    let run = |variables: &str| {
+        // Without its capabilities, root is a user like any other.
+        let line = format!(
+            "env -u XDG_CONFIG_HOME -u DBLOCK_CONFIG {variables} \
+             setpriv --bounding-set -all --inh-caps -all dblock run -k k true"
+        );
+        Dblock::shell(&line).cwd(directory.path()).run()
+    };
+    let refused = run("HOME=$PWD/closed").code(78);
+    refused.one_line(&["correct HOME", "DBLOCK_CONFIG"]);
+    run("HOME=$PWD/own").code(0);
+    run("HOME=$PWD/closed DBLOCK_CONFIG=own/.config/dblock/config.toml").code(0);
+}
+
 #[test]
 fn printing_the_statements_needs_no_password() {
     let directory = crate::support::cleanup::directory();

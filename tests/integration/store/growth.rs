@@ -109,6 +109,48 @@ fn the_cost_follows_the_jobs_on_mariadb() {
 }
 
 #[test]
+fn the_crashes_of_a_service_are_searched_only_if_its_last_success_is_shown() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    store.run("first").job("true").run().code(0);
+    store
+        .run("worker")
+        .arg("--service")
+        .job("false")
+        .run()
+        .code(1);
+    add_entries(
+        &store,
+        1..20_001,
+        "'worker'",
+        "CASE n WHEN 20000 THEN 0 ELSE 1 END",
+    );
+    store.query("ANALYZE TABLE dblock_history");
+    // The first round also reads a page of the last week's failures, whatever their keys.
+    let dblock = format!("XDG_STATE_HOME='{}' dblock", store.file("state").display());
+    store.shell(&format!("{dblock} alert")).run().code(0);
+
+    for command in [
+        "alert",
+        "metrics",
+        "status --check",
+        "status --check worker",
+    ] {
+        let rows = rows_read_by(&store, &format!("{dblock} {command}"));
+        assert!(rows < 1000, "{command} reads {rows} rows");
+    }
+
+    for (command, words) in [
+        ("metrics worker", "dblock_last_success_timestamp_seconds{"),
+        ("status worker", "last ok"),
+        ("status --check --max-age 1h worker", "last success 20"),
+    ] {
+        let output = store.dblock().args(command.split(' ')).run();
+        assert!(output.text().contains(words), "{output:?}");
+    }
+}
+
+#[test]
 fn the_cost_follows_the_jobs_with_postgres() {
     let store = TestStore::postgres();
     let rows_read = || {

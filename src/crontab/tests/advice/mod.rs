@@ -218,3 +218,26 @@ fn the_advice_on_a_shared_flock_has_the_longest_ttl_of_the_entries() {
     let notes = shared_flocks(&table, |line| line);
     assert_one_note(&notes, "'dblock run --key /l --ttl 5m --wait --'", &text);
 }
+
+#[test]
+fn a_service_that_cron_keeps_starting_must_not_wait() {
+    let line = |start: &str, options: &str| {
+        format!("{start} dblock run --service -k w {options} -- /opt/w\n")
+    };
+    for options in ["", "--wait"] {
+        assert_only_advice(&line("* * * * *", options), "add --no-wait");
+    }
+
+    for (start, options) in [
+        ("* * * * *", "--no-wait --quiet --busy-exit 0"),
+        ("* * * * *", "-n"),
+        ("* * * * *", "--wait 30s"),
+        ("* * * * * flock -n /run/w.lock", ""),
+        ("@reboot", ""),
+    ] {
+        assert!(
+            advice_for(&line(start, options)).is_empty(),
+            "{start} {options}"
+        );
+    }
+}

@@ -84,6 +84,21 @@ fn a_guard_that_is_too_slow_at_killing_changes_no_status() {
 }
 
 #[test]
+fn a_service_keeps_its_lease_until_its_whole_tree_is_dead() {
+    let mut machine = running_with(Leftovers::Kill(Scope::Tree));
+    let crash = vec![Event::JobEnded(Ended::Signaled(9)), Event::JobLeft];
+    let actions = machine.handle_all(crash, at(2000));
+    assert_eq!(actions, [Action::Terminate(Scope::Tree)]);
+
+    assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
+    let actions = machine.step(extended(4000), at(4001));
+    assert!(actions.contains(&Action::Extend(at(15_400))), "{actions:?}");
+
+    assert_eq!(effects(machine.step(Event::Timer, at(5000))), [TREE]);
+    assert_eq!(machine.step(Event::JobGone, at(5010)), [FAILED]);
+}
+
+#[test]
 fn leftovers_are_awaited_killed_or_left() {
     let ended = Event::JobEnded(Ended::Exited(3));
     let mut machine = running_with(Leftovers::Wait);
@@ -96,7 +111,7 @@ fn leftovers_are_awaited_killed_or_left() {
     assert_eq!(actions, [Action::ReportSurvivors(Survivors::Leftovers)]);
     assert_eq!(machine.step(Event::JobGone, at(6000)), [FAILED]);
 
-    let mut machine = running_with(Leftovers::Kill);
+    let mut machine = running_with(Leftovers::Kill(Scope::Group));
     assert_eq!(machine.step(Event::JobEnded(Ended::Exited(3)), at(100)), []);
     let actions = machine.step(Event::JobLeft, at(100));
     assert_eq!(actions, [Action::Terminate(Scope::Group)]);
@@ -201,7 +216,12 @@ fn the_guard_spares_the_leftovers_however_long_the_release_takes() {
 
 #[test]
 fn after_a_loss_the_leftovers_are_killed_whatever_was_asked_for() {
-    for leftovers in [Leftovers::Wait, Leftovers::Kill, Leftovers::Leave] {
+    for leftovers in [
+        Leftovers::Wait,
+        Leftovers::Kill(Scope::Group),
+        Leftovers::Kill(Scope::Tree),
+        Leftovers::Leave,
+    ] {
         let mut machine = running_with(leftovers);
         assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
         drop(machine.step(lost(4000), at(4001)));

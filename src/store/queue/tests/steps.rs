@@ -227,6 +227,22 @@ fn the_first_waiter_polls_quickly_from_the_start() {
 }
 
 #[test]
+fn quick_polls_slow_down_while_the_queue_stands_still() {
+    let quick = |view| QueueView {
+        wake: Wake::Polls(millis(70)),
+        ..view
+    };
+    let mut store = ScriptedStore::showing(quick(behind(1)));
+    store.steps(1);
+    store.view = quick(behind(0));
+    store.steps(6);
+    assert_eq!(store.steps(2), "pause 70, 0");
+
+    clock::pause(30 * SECOND);
+    assert_eq!(store.steps(3), "pause 500, *0, pause 500");
+}
+
+#[test]
 fn a_waiter_pauses_instead_of_sleeping_while_its_sleeps_end_for_no_reason() {
     let mut store = ScriptedStore::showing(behind(1));
     store.wakes_early = true;

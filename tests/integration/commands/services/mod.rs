@@ -1,5 +1,8 @@
 //! `run --service`. The rule is tested on a fake clock in `src/alert/service_tests.rs`.
 
+mod messages;
+mod processes;
+
 use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -143,6 +146,66 @@ mod real_durations {
         #[ignore = "tests/long"]
         a_service_pages_only_while_it_is_down
     );
+
+    /// The fake clock cannot show that the holder judges its own run correctly.
+    #[test]
+    #[ignore = "tests/long"]
+    fn a_run_of_45_seconds_counts_only_if_it_ends_cleanly() {
+        let store = TestStore::on_one_server();
+        let run = |key: &str| store.run(key).args(["--service", "--kill-after", "1m"]);
+        let exits = [("exit-0", "0"), ("accepted", "12"), ("failed", "1")].map(|(key, status)| {
+            let run = run(key).args(["--success-exit", "12"]);
+            run.job(&format!("sleep 45; exit {status}")).start()
+        });
+        let stopped = run("stopped").hold("exec sleep 900");
+        let stopped_early = run("stopped-early").hold("trap '' TERM; sleep 45");
+
+        sleep(Duration::from_secs(30));
+        stopped_early.signal(SIGTERM);
+        sleep(Duration::from_secs(15));
+        stopped.signal(SIGTERM);
+        for service in exits.into_iter().chain([stopped, stopped_early]) {
+            service.wait();
+        }
+
+        for (key, counts) in [
+            ("exit-0", true),
+            ("accepted", true),
+            ("stopped", true),
+            ("failed", false),
+            ("stopped-early", false),
+        ] {
+            let status = store.dblock().args(["status", "--match", key]).run();
+            let text = status.text();
+            let is_down_since_start = (40..60).any(|seconds| text.contains(&format!("{seconds}s")));
+            assert_eq!(is_down_since_start, !counts, "{text}");
+        }
+    }
+
+    #[test]
+    #[ignore = "tests/long"]
+    fn a_standby_names_each_holder_once() {
+        Store::MariaDb.with_host(|host| {
+            let service = || host.call("run -k k --service");
+            let first = service().hold("exec sleep 900");
+            let mut second = service().job("echo $$; exec sleep 900").start();
+            host.await_waiters("k", 1);
+            let third = service().job("true").start();
+
+            sleep(MINUTE + MINUTE / 4);
+            first.signal(SIGTERM);
+            second.job();
+            sleep(MINUTE + MINUTE / 4);
+
+            third.signal(SIGTERM);
+            let log = third.wait().signal(SIGTERM);
+            let lines: Vec<_> = log.stderr_text().lines().collect();
+            assert_eq!(lines.len(), 2, "{log:?}");
+            for (line, holder) in lines.iter().zip([&first, &second]) {
+                assert!(line.contains(&format!("pid {}", holder.pid())), "{log:?}");
+            }
+        });
+    }
 
     /// Returns the events of one round, such as `trouble critical DOWN`.
     fn alert(host: &Host, file: &std::path::Path) -> String {

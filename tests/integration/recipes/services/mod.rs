@@ -182,6 +182,14 @@ fn the_probe_of_the_deployment_passes_on_a_standby_and_checks_the_active_worker(
     host.program("healthcheck", "");
     probe("new").code(0);
 
+    // A restarted container finds the files that it has left on its volume.
+    let restarted = start("old");
+    host.wait_for_waiters("worker", 1);
+    host.program("healthcheck", "exit 3");
+    probe("old").code(0);
+    restarted.signal(SIGTERM);
+    restarted.wait().signal(SIGTERM);
+
     new.signal(SIGTERM);
     new.wait().code(0);
 }
