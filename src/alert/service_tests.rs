@@ -561,6 +561,24 @@ fn short_runs_in_several_slots_end_an_incident() {
 }
 
 #[test]
+fn short_runs_end_an_incident_although_another_host_still_crashes() {
+    let mut fleet = Fleet::new(2 * MINUTE);
+    assert_eq!(fleet.keep_restarting(5, "exit 1"), ["DOWN Critical"]);
+
+    let mut sent = Vec::new();
+    for _ in 0..20 {
+        fleet.start(0, "web-1");
+        sent.extend(fleet.pass(9 * STEP));
+        fleet.stop(0, "exit 0");
+
+        fleet.elapsed += STEP;
+        fleet.start(0, "broken");
+        fleet.stop(0, "exit 1");
+    }
+    assert_eq!(sent, ["recovered"]);
+}
+
+#[test]
 fn one_good_run_does_not_end_an_incident_if_the_service_is_down_again() {
     for crashes_next in [false, true] {
         let mut fleet = Fleet::new(2 * MINUTE);

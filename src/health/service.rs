@@ -21,10 +21,14 @@ impl Facts<'_> {
             return false;
         };
 
-        let longest_gap = if service.is_running(self.rows) {
-            TOLERATED_DOWNTIME
-        } else {
-            PROVEN
+        let longest_gap = match (
+            service.is_running(self.rows),
+            service.has_failed_since_good_run(),
+        ) {
+            (true, false) => TOLERATED_DOWNTIME,
+            // One broken host may crash between the good runs of another.
+            (true, true) | (false, false) => PROVEN,
+            (false, true) => Duration::ZERO,
         };
         service.is_up(self.rows)
             || service

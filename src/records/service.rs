@@ -76,22 +76,25 @@ impl Service {
         owner.is_some_and(|owner| is_live(owner, holders))
     }
 
-    /// Returns how long ago a run that counted as up has ended, unless another run has ended since.
+    /// Returns how long ago the last run that counted as up has ended.
     pub(crate) fn since_good_run(&self) -> Option<Duration> {
         let record = &self.record;
         let has_ended = record.confirmed_by.is_none() && record.up_until == record.confirmed_at;
         // The declaration sets the same times, at the start of the very first run.
         let oldest = self.previous_run().unwrap_or(self.last_run());
         let is_only_declared = oldest.started_at == record.confirmed_at;
-        let has_later_end = self
-            .runs()
-            .filter_map(|run| run.end.as_ref())
-            .any(|(at, _)| *at > record.confirmed_at);
 
-        if !has_ended || is_only_declared || has_later_end {
+        if !has_ended || is_only_declared {
             return None;
         }
         Some(self.now.since(record.confirmed_at))
+    }
+
+    /// Returns whether a run has ended too early to count, after the last one that did.
+    pub(crate) fn has_failed_since_good_run(&self) -> bool {
+        self.runs()
+            .filter_map(|run| run.end.as_ref())
+            .any(|(at, _)| *at > self.record.confirmed_at)
     }
 
     /// Returns when a service that is not up was last up, or else when it was declared.
