@@ -33,11 +33,31 @@ pub(super) struct Gateway {
 /// and a write to its log.
 ///
 /// A token names a position in that log, and etcd answers a request only once it has got that far.
-/// After a restore from a snapshot, it may never get there. So a token that gets no answer is dropped.
+/// After a restore from a snapshot, it may never get there. But a member that hangs is just as silent,
+/// and its jobs have no time to log in all at once. So a token is dropped only when two addresses have
+/// ignored it, or when one has and no other can be reached.
 #[derive(Debug)]
 struct Login {
     password: Secret,
     token: Secret,
+    /// The address that has ignored the token since its last answer.
+    ignored_by: Option<Peer>,
+    /// Whether that has happened during the current search for a member.
+    was_just_ignored: bool,
+}
+
+impl Login {
+    /// Notes that `peer` has not answered. Returns `None` if that is enough to drop the token.
+    fn ignored(self, peer: &Peer) -> Option<Self> {
+        if self.ignored_by.as_ref().is_some_and(|other| other != peer) {
+            return None;
+        }
+        Some(Self {
+            ignored_by: Some(peer.clone()),
+            was_just_ignored: true,
+            ..self
+        })
+    }
 }
 
 impl Gateway {
@@ -56,6 +76,19 @@ impl Gateway {
         self.clock.map_or_else(clock::time_of_day, ServerClock::now)
     }
 
+    /// Returns the `kept` connection, or else a new one to the first member that answers.
+    fn connect(&mut self, kept: Option<HttpConnection>) -> Result<HttpConnection> {
+        if let Some(login) = self.login.get_mut() {
+            login.was_just_ignored = false;
+        }
+
+        let connection = self.dialer.resume(kept, |dial| log_in(dial, &self.login));
+        if connection.is_err() {
+            self.login.get_mut().take_if(|login| login.was_just_ignored);
+        }
+        connection
+    }
+
     /// Sends a request, and returns the answer.
     pub(super) fn ask(&mut self, path: &str, request: &Value) -> Result<Body> {
         self.try_ask(path, request)?
@@ -70,11 +103,12 @@ impl Gateway {
     ) -> Result<Result<Body, GatewayError>> {
         let kept = self.open.take().filter(|open| !open.stream.is_closed());
         let is_new = kept.is_none();
-        let mut open = self.dialer.resume(kept, |dial| log_in(dial, &self.login))?;
+        let mut open = self.connect(kept)?;
         let answer = open.ask(path, request).map_err(|error| {
             // A connection to a proxy can outlast the restore.
             if is_timeout(&error) {
-                self.login.take();
+                let login = self.login.get_mut();
+                *login = login.take().and_then(|login| login.ignored(&open.peer));
             }
             self.dialer.lost(&error)
         })?;
@@ -109,7 +143,7 @@ impl Gateway {
         let mut watch = match self.watch.take() {
             Some(watch) if watch.keys == keys && watch.host == host => watch,
             _ => OpenWatch {
-                connection: self.dialer.resume(None, |dial| log_in(dial, &self.login))?,
+                connection: self.connect(None)?,
                 host: self.dialer.host(),
                 opened_at: clock::now(),
                 keys,
@@ -191,6 +225,7 @@ impl OpenWatch {
 #[derive(Debug)]
 struct HttpConnection {
     stream: Stream,
+    peer: Peer,
     /// The scheme and host of all URLs.
     origin: String,
     /// Sent with each request. One of them is the token of the login.
@@ -237,6 +272,7 @@ impl HttpConnection {
 fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnection, Failure> {
     let mut open = HttpConnection {
         stream: dial.open()?,
+        peer: dial.peer.clone(),
         origin: origin(&dial.peer),
         headers: Vec::new(),
         clock: None,
@@ -250,7 +286,7 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
         error => error,
     };
 
-    // The last login is taken out here, and put back unless its token is ignored or refused.
+    // The last login is taken out here, and put back unless its token has to be dropped.
     let mut login = None;
     let mut reuses_token = false;
     if let Some((name, password)) = dial.server.login() {
@@ -267,6 +303,8 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
             login = token.map(|token| Login {
                 password: Secret::new(password.to_owned()),
                 token: Secret::new(token),
+                ignored_by: None,
+                was_just_ignored: false,
             });
         }
     }
@@ -279,9 +317,10 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
         Ok(answer) => answer,
         Err(error) => {
             // Only silence speaks against the token, and a broken connection does not.
-            if !is_timeout(&error) {
-                last.replace(login);
+            if is_timeout(&error) {
+                login = login.and_then(|login| login.ignored(&dial.peer));
             }
+            last.replace(login);
             return Err(broken(error));
         }
     };
@@ -290,12 +329,21 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
         Err(refusal) if reuses_token && (refusal.is_old_login() || !refusal.is_of_member()) => {
             return log_in(dial, last);
         }
+        // The member's own time limit has run out, or it has lost its cluster.
+        Err(refusal) if refusal.is_of_member() => {
+            last.replace(login.and_then(|login| login.ignored(&dial.peer)));
+            return Err(refused(refusal).into());
+        }
         answer => answer.map_err(refused)?,
     };
     if probe.is_none_or(|body| body.header.is_none()) {
         return Err(StoreError::Unreachable(error::not_etcd(dial.server)).into());
     }
-    last.replace(login);
+    last.replace(login.map(|login| Login {
+        ignored_by: None,
+        was_just_ignored: false,
+        ..login
+    }));
 
     // With this header, a member without a leader refuses at once and ends its watches, which
     // leaves time to try other members. The login omits the header, to wait out an election.

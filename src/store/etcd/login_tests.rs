@@ -1,4 +1,4 @@
-//! What becomes of a login when the server is restored from a snapshot.
+//! What becomes of a login when a member hangs, or the cluster is restored from a snapshot.
 
 use std::io::{self, BufRead, BufReader};
 use std::sync::Arc;
@@ -27,11 +27,21 @@ struct Etcd {
     ignored_requests: AtomicUsize,
     /// Whether the connection breaks at the next request with a token.
     hangs_up: AtomicBool,
+    /// Whether the first member answers nothing at all.
+    is_first_hung: AtomicBool,
     logins: AtomicUsize,
 }
 
 impl Etcd {
-    fn serve(&self, client: &mut Client) -> io::Result<()> {
+    fn start(self: &Arc<Self>, members: usize) -> Vec<ScriptedServer> {
+        let start_member = |member| {
+            let etcd = Arc::clone(self);
+            ScriptedServer::on_port(move |client: &mut Client| etcd.serve(member, client))
+        };
+        (0..members).map(start_member).collect()
+    }
+
+    fn serve(&self, member: usize, client: &mut Client) -> io::Result<()> {
         let mut client = BufReader::new(client);
         let connection = if self.keeps_connections {
             "keep-alive"
@@ -41,6 +51,9 @@ impl Etcd {
 
         loop {
             let head = read_request(&mut client)?;
+            if member == 0 && self.is_first_hung.load(SeqCst) {
+                continue;
+            }
             if head.contains("auth/authenticate") {
                 self.logins.fetch_add(1, SeqCst);
             } else if self.hangs_up.swap(false, SeqCst) {
@@ -85,24 +98,35 @@ fn read_request(client: &mut impl BufRead) -> io::Result<String> {
     Ok(head)
 }
 
-fn gateway_to(server: &ScriptedServer, timeout: Duration) -> Gateway {
+fn addresses(members: &[ScriptedServer]) -> String {
+    let addresses: Vec<_> = members
+        .iter()
+        .map(|member| member.address().to_string())
+        .collect();
+    addresses.join(",")
+}
+
+fn gateway_to(addresses: &str, timeout: Duration) -> Gateway {
     let syntax = UrlSyntax {
         form: "",
         port: 1,
         parameters: &[],
     };
-    let url = format!("//jobs:{PASSWORD}@{}", server.address());
+    let url = format!("//jobs:{PASSWORD}@{addresses}");
     let fields = Fields::of_url(syntax.read(&url).expect("a URL"));
     let server = Server::new(&fields, &syntax, false).expect("a server");
     Gateway::new(server, Limits::for_command(timeout))
 }
 
 /// Lets a call succeed before and after a restore. Returns how many requests got no answer.
-fn requests_lost_to_a_restore(etcd: Etcd, call: impl Fn(&mut Gateway) -> Result<()>) -> usize {
+fn requests_lost_to_a_restore(
+    etcd: Etcd,
+    members: usize,
+    call: impl Fn(&mut Gateway) -> Result<()>,
+) -> usize {
     let etcd = Arc::new(etcd);
-    let served = Arc::clone(&etcd);
-    let server = ScriptedServer::on_port(move |client: &mut Client| served.serve(client));
-    let mut gateway = gateway_to(&server, TIMEOUT);
+    let members = etcd.start(members);
+    let mut gateway = gateway_to(&addresses(&members), TIMEOUT);
 
     let deadline = clock::now() + LIMIT;
     for is_restored in [false, true] {
@@ -115,8 +139,14 @@ fn requests_lost_to_a_restore(etcd: Etcd, call: impl Fn(&mut Gateway) -> Result<
     }
 
     drop(gateway);
-    server.finish();
+    finish(members);
     etcd.ignored_requests.load(SeqCst)
+}
+
+fn finish(members: Vec<ScriptedServer>) {
+    for member in members {
+        member.finish();
+    }
 }
 
 fn read(gateway: &mut Gateway, is_holding: bool) -> Result<()> {
@@ -125,20 +155,26 @@ fn read(gateway: &mut Gateway, is_holding: bool) -> Result<()> {
 }
 
 #[test]
-fn a_waiter_drops_a_token_that_gets_no_answer() {
-    for keeps_connections in [false, true] {
-        let etcd = Etcd {
-            keeps_connections,
-            ..Etcd::default()
-        };
-        let lost = requests_lost_to_a_restore(etcd, |gateway| read(gateway, false));
-        assert!(lost <= 1, "{lost}, keeps connections: {keeps_connections}");
+fn waiters_and_holders_lose_at_most_two_requests_to_a_restore() {
+    for members in [1, 3] {
+        for (keeps_connections, is_holding) in [(false, false), (true, false), (true, true)] {
+            let etcd = Etcd {
+                keeps_connections,
+                ..Etcd::default()
+            };
+            let lost =
+                requests_lost_to_a_restore(etcd, members, |gateway| read(gateway, is_holding));
+            assert!(
+                lost <= 2,
+                "{lost} of {members}, {keeps_connections}, {is_holding}"
+            );
+        }
     }
 }
 
 #[test]
 fn a_watch_drops_a_token_that_gets_no_answer() {
-    let lost = requests_lost_to_a_restore(Etcd::default(), |gateway| {
+    let lost = requests_lost_to_a_restore(Etcd::default(), 1, |gateway| {
         gateway.dialer.begin(false);
         gateway.watch(json!({}), 0, LIMIT)
     });
@@ -149,16 +185,51 @@ fn a_watch_drops_a_token_that_gets_no_answer() {
 /// running job, within the time for its renewal.
 #[test]
 fn a_holder_that_reconnects_tries_its_token_once() {
-    let lost = requests_lost_to_a_restore(Etcd::default(), |gateway| read(gateway, true));
+    let lost = requests_lost_to_a_restore(Etcd::default(), 1, |gateway| read(gateway, true));
     assert_eq!(lost, 1);
+}
+
+/// `localhost` often has a second address, on which nothing listens.
+#[test]
+fn a_token_is_dropped_if_the_only_address_that_works_ignores_it() {
+    let etcd = Arc::new(Etcd::default());
+    let members = etcd.start(1);
+    let mut gateway = gateway_to(&format!("{},127.0.0.1:1", addresses(&members)), 5 * TIMEOUT);
+    read(&mut gateway, false).expect("an answer");
+
+    etcd.is_restored.store(true, SeqCst);
+    assert!((0..3).any(|_| read(&mut gateway, false).is_ok()));
+
+    drop(gateway);
+    finish(members);
+}
+
+#[test]
+fn a_holder_keeps_its_token_when_one_member_hangs() {
+    let etcd = Arc::new(Etcd {
+        keeps_connections: true,
+        ..Etcd::default()
+    });
+    let members = etcd.start(3);
+    let mut gateway = gateway_to(&addresses(&members), 10 * TIMEOUT);
+    read(&mut gateway, false).expect("an answer");
+
+    etcd.is_first_hung.store(true, SeqCst);
+    read(&mut gateway, true).expect_err("the member hangs");
+    // Behind one name for all members, the same address would come first again.
+    gateway.dialer.begin_with(0);
+    read(&mut gateway, true).expect("an answer from the next member");
+    assert_eq!(etcd.logins.load(SeqCst), 1);
+
+    drop(gateway);
+    finish(members);
 }
 
 #[test]
 fn a_token_outlasts_a_connection_that_breaks_during_the_login() {
     let etcd = Arc::new(Etcd::default());
-    let served = Arc::clone(&etcd);
-    let server = ScriptedServer::on_port(move |client: &mut Client| served.serve(client));
-    let mut gateway = gateway_to(&server, LIMIT);
+    let members = etcd.start(1);
+    let mut gateway = gateway_to(&addresses(&members), LIMIT);
     read(&mut gateway, false).expect("an answer");
 
     etcd.hangs_up.store(true, SeqCst);
@@ -168,5 +239,5 @@ fn a_token_outlasts_a_connection_that_breaks_during_the_login() {
     assert_eq!(etcd.logins.load(SeqCst), 1);
 
     drop(gateway);
-    server.finish();
+    finish(members);
 }

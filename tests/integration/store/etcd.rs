@@ -249,6 +249,41 @@ fn a_waiter_logs_in_once_until_its_token_is_refused() {
     waiter.wait().code(0);
 }
 
+/// Each login costs the server a bcrypt hash, for which forty renewals have no time.
+#[test]
+fn timing_slow_forty_jobs_survive_a_member_that_hangs() {
+    let (cluster, files) = (
+        Etcd::cluster_with(&["--bcrypt-cost=10", "--election-timeout=2000"]),
+        cleanup::directory(),
+    );
+    let account = format!("etcdctl user add root:{PASSWORD} && etcdctl user grant-role root root");
+    administer(&cluster[0], &format!("{account} && etcdctl auth enable"));
+    let mut members: Vec<_> = cluster.iter().collect();
+    members.sort_by_key(|member| member.log().contains("became leader"));
+    let hosts: Vec<_> = members
+        .iter()
+        .map(|member| format!("127.0.0.1:{}", member.port()))
+        .collect();
+    let url = format!("etcd://root@{}", hosts.join(","));
+
+    let start = |number| {
+        let options = format!("run --key job-{number} --ttl 10s --connect-timeout 30s");
+        let run = dblock(&url).args(options.split(' ')).cwd(files.path());
+        run.job("echo $$; exec sleep 600").start()
+    };
+    let mut jobs: Vec<_> = (0..40).map(start).collect();
+    for job in &mut jobs {
+        job.job();
+    }
+
+    members[0].freeze();
+    let stopped = wait::poll(Duration::from_secs(14), || {
+        let stopped = jobs.iter().find(|job| !job.process().is_alive());
+        stopped.map(Running::facts).ok_or_else(String::new)
+    });
+    assert_in_time!(stopped.is_err(), "{stopped:?}");
+}
+
 /// Returns the flags of a server with TLS on a port of its own.
 fn tls(files: &Path, port: u16) -> Vec<String> {
     let authority = Authority::new("own");

@@ -53,8 +53,13 @@ impl Etcd {
     /// Starts a cluster of three.
     #[track_caller]
     pub(crate) fn cluster() -> [Self; 3] {
+        Self::cluster_with(&[])
+    }
+
+    #[track_caller]
+    pub(crate) fn cluster_with(flags: &[&str]) -> [Self; 3] {
         let members = ["one", "two", "three"].map(|name| (name, free_port()));
-        let cluster = members.map(|(name, _)| Self::member(name, free_port(), &members, &[]));
+        let cluster = members.map(|(name, _)| Self::member(name, free_port(), &members, flags));
         cluster.iter().for_each(Self::wait_until_ready);
         cluster
     }
