@@ -22,7 +22,6 @@ mod targets;
 use std::collections::HashSet;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use nix::libc;
 use nix::unistd::{Pid, getpid};
@@ -34,8 +33,10 @@ pub(crate) use self::launch::{call, output_of, shell_needed};
 pub(crate) use self::targets::Targets;
 use crate::job::outcome::StartFault;
 use crate::job::witness::Witness;
-use crate::system::clock::{self, Tick};
-use crate::system::processes::{self, Ended, Entry, Fate, Question, Roster, Scope};
+use crate::system::clock::Tick;
+use crate::system::processes::{
+    self, Ended, Entry, Exceptions, Fate, Question, Roster, Scope, TreeKiller,
+};
 use crate::system::signals::{self, Sig};
 use crate::system::terminal::Terminal;
 
@@ -66,13 +67,9 @@ pub struct Job {
     /// Processes of the tree that were seen in other pid namespaces.
     foreign: Vec<Entry>,
     gone: bool,
-    /// When the tree was last searched for processes to kill, or when the killing
-    /// began.
-    searched: Option<Tick>,
+    /// Exists once the killing of the tree has begun.
+    killer: Option<TreeKiller>,
 }
-
-/// Pause between two searches while the tree is being killed.
-const SEARCH_AGAIN: Duration = Duration::from_millis(100);
 
 impl Job {
     /// Starts a job in a process group of its own, with these variables added to its
@@ -113,7 +110,7 @@ impl Job {
             targets: Arc::new(Targets::new(leader, roster)),
             foreign: Vec::new(),
             gone: false,
-            searched: None,
+            killer: None,
         })
     }
 
@@ -223,13 +220,12 @@ impl Job {
         self.foreign = processes::families(&self.foreign);
         processes::signal_all(&self.foreign, libc::SIGKILL);
 
-        let now = clock::now();
-        let last_search = *self.searched.get_or_insert(now);
-        let goes_deep = now - last_search >= SEARCH_AGAIN;
-        processes::kill_round(&self.own_children(), goes_deep);
-        if goes_deep {
-            self.searched = Some(clock::now());
-        }
+        let kept = self.own_children();
+        let killer = self.killer.get_or_insert_with(TreeKiller::after_survey);
+        killer.kill_round(Exceptions {
+            kept: &kept,
+            ..Exceptions::default()
+        });
     }
 
     /// Returns whether no process is left to wait for: no member of the group or, for a service and
@@ -399,6 +395,7 @@ mod tests {
 
     use super::*;
     use crate::job::outcome::Unstarted;
+    use crate::system::clock;
     use crate::system::signals::Inherited;
 
     #[test]

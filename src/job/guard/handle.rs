@@ -14,7 +14,9 @@ use crate::job::guard::spare;
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::system::clock::{self, Tick};
 use crate::system::fork::{self, Channel};
-use crate::system::processes::{self, Ended, Fate, Question, Roster, Scope};
+use crate::system::processes::{
+    self, Ended, Exceptions, Fate, Question, Roster, Scope, TreeKiller,
+};
 use crate::system::signals::{Inherited, Sig};
 
 /// The maximum number of consecutive kill rounds, and the time after which no new round starts.
@@ -44,6 +46,10 @@ pub struct Guard {
     strangers: Vec<Pid>,
     /// When the first kill order was sent that has no answer yet.
     unanswered: Option<Tick>,
+    /// Kills the job in place of the guard.
+    killer: TreeKiller,
+    /// Whether the caller waits for [`Report::Survivors`].
+    has_asked_for_survivors: bool,
 }
 
 /// The process that is responsible for the job.
@@ -90,6 +96,8 @@ impl Guard {
             is_stopping: false,
             strangers,
             unanswered: None,
+            killer: TreeKiller::default(),
+            has_asked_for_survivors: false,
         })
     }
 
@@ -182,6 +190,7 @@ impl Guard {
 
     /// Asks for [`Report::Survivors`].
     pub fn name_survivors(&mut self) {
+        self.has_asked_for_survivors = true;
         self.order(&Order::Name);
     }
 
@@ -320,7 +329,7 @@ impl Guard {
                 reports.push(Report::Ended(Ended::Signaled(libc::SIGKILL)));
             }
             reports.push(Report::Gone);
-        } else {
+        } else if std::mem::take(&mut self.has_asked_for_survivors) {
             let survivors = processes::descendants(&self.strangers)
                 .iter()
                 .map(|entry| entry.pid.as_raw())
@@ -344,22 +353,20 @@ impl Guard {
         children
     }
 
-    /// Kills every process below this one, including the guard if it lives. When the
-    /// guard is dead, its descendants change their parent, and a search at that
-    /// moment may miss them. So this repeats the search at once, because dblock
-    /// itself may be killed next.
-    fn kill_adopted(&self) {
+    /// Kills every process below this one, including the guard if it lives. It does several rounds at
+    /// once, because dblock itself may be killed next.
+    fn kill_adopted(&mut self) {
         let began = clock::now();
         for _ in 0..KILL_ROUNDS {
-            let was_spare_dead = !processes::is_alive(self.spare);
-            let found = processes::descendants(&self.strangers);
-            // Skip the spare: it is killing these processes too, and carries on if dblock is
-            // killed.
-            let others = found.iter().filter(|entry| entry.pid != self.spare);
-            processes::signal_all(others, libc::SIGKILL);
+            self.killer.kill_round(Exceptions {
+                // `check_adopted` reaps the first process, and reports how it has ended.
+                kept: self.leader.as_slice(),
+                strangers: &self.strangers,
+                // It is killing these processes too, and carries on if dblock is killed.
+                ally: Some(self.spare),
+            });
 
-            let is_done = was_spare_dead && found.is_empty();
-            if is_done || clock::now() - began > KILL_ROUNDS_TIME {
+            if !processes::has_living_child(None) || clock::now() - began > KILL_ROUNDS_TIME {
                 break;
             }
         }

@@ -12,7 +12,7 @@ use crate::job::child::{GUARD_NAME, JobSpec};
 use crate::job::guard::watch;
 use crate::system::clock;
 use crate::system::fork::{self, Channel};
-use crate::system::processes::{self, Roster};
+use crate::system::processes::{self, Exceptions, Roster, TreeKiller};
 
 /// Forks the guard, and waits for it to end. If the guard was killed, this process inherits the
 /// job's processes, and kills them. This covers dblock and the guard being killed in quick
@@ -39,9 +39,11 @@ pub(super) fn run(
             _ => break,
         }
     }
+
     roster.stop_or_kill();
+    let mut killer = TreeKiller::default();
     loop {
-        processes::kill_round(&[], true);
+        killer.kill_round(Exceptions::default());
         if !processes::has_living_child(None) {
             return Ok(());
         }

@@ -7,6 +7,7 @@
 //! This module must not decide when to send signals.
 
 mod access;
+mod killing;
 #[cfg(test)]
 mod probe;
 mod roster;
@@ -17,11 +18,13 @@ mod tree;
 mod waiting;
 
 pub(crate) use self::access::SignalAccess;
+pub(crate) use self::killing::{Exceptions, TreeKiller};
+pub use self::killing::{kill_children, kill_descendants};
 #[cfg(test)]
 pub(crate) use self::probe::Probe;
 pub(crate) use self::roster::Roster;
-pub use self::signalling::{Scope, await_end, kill_children, kill_descendants, signal};
-pub(crate) use self::signalling::{kill_round, signal_all};
+pub(crate) use self::signalling::signal_all;
+pub use self::signalling::{Scope, await_end, signal};
 pub(super) use self::signalling::{pin, send_pinned};
 pub use self::tree::{Entry, check_view, children, descendants, is_below, members};
 pub(crate) use self::tree::{

@@ -11,12 +11,10 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::{Pid, getpid};
+use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
-use super::tree::{Entry, Listing, children, descendants, is_alive, is_same};
-use super::waiting::reap;
+use super::tree::{Entry, is_alive, is_same};
 use crate::system::{clock, signals};
 
 /// The processes to terminate or kill.
@@ -26,47 +24,6 @@ pub enum Scope {
     Group,
     /// Every process of the job.
     Tree,
-}
-
-/// Kills the children of this process, each with the group that it leads, and reaps
-/// the dead ones except those in `kept`. Call it repeatedly: the children of a dead
-/// process become children of this one, so that a few calls kill thousands.
-pub fn kill_children(kept: &[Pid]) {
-    kill_and_reap(children(getpid()), kept);
-}
-
-/// Does one round of [`kill_children`]. Also does one of [`kill_descendants`] if `goes_deep` is
-/// set, or if the listing has already read all processes.
-pub(crate) fn kill_round(kept: &[Pid], goes_deep: bool) {
-    let listing = Listing::default();
-    let children = listing.children(getpid());
-    // List the tree before any parent dies, or a process in another pid namespace would drop out of
-    // the tree.
-    let tree = if goes_deep || listing.is_complete() {
-        listing.below(getpid(), &[])
-    } else {
-        Vec::new()
-    };
-
-    kill_and_reap(children, kept);
-    signal_all(&tree, libc::SIGKILL);
-}
-
-fn kill_and_reap(children: Vec<Pid>, kept: &[Pid]) {
-    for child in children {
-        // Kill the group even if the child is dead, because its members need not be below this
-        // process. EPERM means that the target has changed its user; it stays in the tree.
-        killpg(child, Signal::SIGKILL).ok();
-        if kept.contains(&child) || reap(child).is_none() {
-            signals::send(child, libc::SIGKILL).ok();
-        }
-    }
-}
-
-/// Finds and kills the processes further below, because it may be impossible to kill
-/// their parent. This takes long in a large tree.
-pub fn kill_descendants() {
-    signal_all(&descendants(&[]), libc::SIGKILL);
 }
 
 /// Sends a signal to a process, unless its pid has been reused.

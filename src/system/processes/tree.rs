@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::sys::signal::killpg;
 use nix::unistd::{Pid, getpgid, getpid};
 
-use super::waiting::has_no_children;
+use super::waiting::{has_ended, has_no_children};
 
 /// A process, as in proc_pid_stat(5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -211,8 +211,13 @@ impl Listing {
         let Some(children) = self.listed_children(parent, threads) else {
             return self.scanned_children(parent).collect();
         };
+
+        // A job that keeps forking leaves thousands of dead children. Asking the kernel about one is
+        // far quicker than reading its entry.
+        let are_own = parent == getpid();
         children
             .into_iter()
+            .filter(|child| !(are_own && has_ended(*child)))
             .filter_map(|child| Entry::of(child).or_else(|| Entry::hidden(child, parent)))
             .filter(|entry| entry.parent == parent)
             .collect()

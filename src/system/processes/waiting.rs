@@ -131,6 +131,11 @@ pub fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
     }))
 }
 
+/// Returns whether a child has ended, and leaves it unreaped.
+pub(super) fn has_ended(child: Pid) -> bool {
+    matches!(ask(child, Question::Ended), Ok(Some(_)))
+}
+
 /// Reaps a child if it has ended.
 pub(crate) fn reap(child: Pid) -> Option<Fate> {
     ask(child, Question::Reap).ok()?

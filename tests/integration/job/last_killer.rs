@@ -1,19 +1,21 @@
 //! dblock, the spare and the guard can each kill the job. They usually do so together, which hides a
 //! mistake in any one of them. Here only one is able to.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
+use nix::unistd::geteuid;
 
 use crate::support::jobs::{CHAIN, HOPPER, perl, quoted};
 use crate::support::kernel::freeze;
+use crate::support::own_process::in_own_pid_namespace;
 use crate::support::process::Process;
 use crate::support::process_marks::MarkedProcesses;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, wait};
+use crate::support::wait;
 
 /// A run whose job ignores SIGTERM, and spans several sessions.
 struct StubbornJob {
@@ -30,14 +32,20 @@ impl StubbornJob {
     /// Starts a job that keeps forking into new sessions. A long chain of processes makes a listing
     /// so slow that the forking ones escape any single round of kills.
     fn forking() -> Self {
-        Self::start("10m", 3, "100")
+        Self::start("10s", 3, "100")
     }
 
     fn start(ttl: &str, hoppers: usize, chain_length: &str) -> Self {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let (held, ready) = (store.file("held"), store.file("ready"));
         let text = |path: &Path| path.to_str().expect("the path is UTF-8").to_owned();
-        let hopper = perl(HOPPER, &[&text(&store.file("stay"))]);
+        // The limit counts dead processes too, but does not apply to root.
+        let user = if geteuid().is_root() {
+            "setpriv --reuid 61113 --regid 61113 --clear-groups"
+        } else {
+            ""
+        };
+        let hopper = format!("prlimit --nproc=5000 {user} {}", perl(HOPPER, &[]));
         let background = format!("{hopper} & ").repeat(hoppers);
         let chain = perl(CHAIN, &[chain_length, &text(&ready)]);
         let job = format!(
@@ -61,12 +69,11 @@ impl StubbornJob {
         }
     }
 
-    /// Lets the killer chase the job for a few seconds, and then ends the forking. On an overloaded
-    /// machine the job may be the faster one, but the killer must not have given up.
-    fn end_the_chase(&self) {
-        let has_died = || wait::check(is_dead(&self.held), String::new());
-        wait::poll(Duration::from_secs(3), has_died).ok();
-        fs::write(self.store.file("stay"), "").expect("a file");
+    /// Waits for a renewal, and returns how long the lease then lasts.
+    fn time_left(&self) -> Duration {
+        self.store.wait_for_renewal("k");
+        let left = u64::try_from(self.store.left_ms("k")).expect("the lease is alive");
+        Duration::from_millis(left)
     }
 
     #[track_caller]
@@ -84,38 +91,44 @@ fn is_dead(held: &Path) -> bool {
 
 #[test]
 fn timing_the_guard_kills_a_job_that_keeps_forking() {
-    let job = StubbornJob::forking();
-    job.spare.kill();
-    job.running.process().kill();
+    in_own_pid_namespace(|| {
+        let job = StubbornJob::forking();
+        let left = job.time_left();
+        job.spare.kill();
+        job.running.process().kill();
 
-    job.end_the_chase();
-    job.assert_dies_within(wait::LIMIT);
-    job.running.wait().signal(SIGKILL);
+        job.assert_dies_within(left);
+        job.running.wait().signal(SIGKILL);
+    });
 }
 
 #[test]
 fn timing_the_spare_kills_a_job_that_keeps_forking() {
-    let job = StubbornJob::forking();
-    job.running.signal(SIGSTOP);
-    job.running.process().wait_until_stopped();
-    job.guard.kill();
+    in_own_pid_namespace(|| {
+        let job = StubbornJob::forking();
+        let left = job.time_left();
+        job.running.signal(SIGSTOP);
+        job.running.process().wait_until_stopped();
+        job.guard.kill();
 
-    job.end_the_chase();
-    job.assert_dies_within(wait::LIMIT);
-    job.running.signal(SIGCONT);
-    job.running.wait().code(76);
+        job.assert_dies_within(left);
+        job.running.signal(SIGCONT);
+        job.running.wait().code(76);
+    });
 }
 
 #[test]
 fn timing_dblock_kills_a_job_that_keeps_forking() {
-    let job = StubbornJob::forking();
-    job.spare.kill();
-    job.guard.kill();
+    in_own_pid_namespace(|| {
+        let job = StubbornJob::forking();
+        let left = job.time_left();
+        job.spare.kill();
+        job.guard.kill();
 
-    job.end_the_chase();
-    job.running.wait().code(76).says(&["died of SIGKILL"]);
-    assert_promise!(is_dead(&job.held), "{:?}", job.processes.job());
-    job.store.assert_free("k");
+        job.assert_dies_within(left);
+        job.running.wait().code(76).says(&["died of SIGKILL"]);
+        job.store.assert_free("k");
+    });
 }
 
 /// SIGSTOP would not do, because the spare continues a stopped guard.
@@ -126,10 +139,9 @@ fn timing_dblock_kills_the_job_of_a_guard_that_a_debugger_has_frozen() {
         return;
     };
 
-    job.store.wait_for_renewal("k");
-    let left = u64::try_from(job.store.left_ms("k")).expect("the lease is alive");
+    let left = job.time_left();
     job.store.delete("k");
 
-    job.assert_dies_within(Duration::from_millis(left));
+    job.assert_dies_within(left);
     job.running.wait().code(76);
 }

@@ -4,7 +4,7 @@
 //! These steps act on every child of the calling process, so each test has a process of its own.
 
 use std::path::Path;
-use std::{env, fs, thread};
+use std::{env, fs};
 
 use dblock::clock;
 use dblock::job::child::{Change, Job, JobSpec};
@@ -15,11 +15,9 @@ use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{Pid, getpid, setsid};
 
-use crate::support::dblock::Dblock;
+use crate::support::own_process::in_own_process;
 use crate::support::process::Process;
-use crate::support::{cleanup, wait};
-
-const IS_ON_ITS_OWN: &str = "TEST_IS_ON_ITS_OWN";
+use crate::support::wait;
 
 /// Leaves the job's group, notes SIGTERM without exiting, and ends by itself after a minute.
 /// SIGTERM reaches its children too, so it relies on none of them once it has written its pid.
@@ -29,23 +27,14 @@ const DAEMON: &str = "setsid sh -c 'trap \": >asked\" TERM; seconds=$(seq 60)
 
 /// Runs the current test again in a new process, which then calls `test`.
 fn on_its_own(test: fn()) {
-    if env::var_os(IS_ON_ITS_OWN).is_some() {
+    in_own_process(|| {
         // A job must not take the terminal of whoever runs the tests.
         setsid().ok();
         prctl::set_child_subreaper(true).expect("it can adopt orphans");
 
         let _leftovers = Leftovers;
-        return test();
-    }
-
-    let folder = cleanup::directory();
-    let current = thread::current();
-    let name = current.name().expect("the test's name");
-    let call = Dblock::program(env::current_exe().expect("this program"))
-        .args(["--exact", "--nocapture", "--test-threads=1", name])
-        .env(IS_ON_ITS_OWN, "1");
-    let output = call.cwd(folder.path()).run_long().code(0);
-    assert!(output.text().contains(" 1 passed"), "{}", output.text());
+        test();
+    });
 }
 
 /// Kills what a test has left running.

@@ -14,13 +14,12 @@ for (1 .. 6000) {
 "#;
 
 /// Forks into a new session and exits every few milliseconds, so that any process found is already
-/// gone. If the file in its optional argument appears, it stays where it is.
+/// gone.
 pub(crate) const HOPPER: &str = r#"
 use POSIX; use Time::HiRes qw(time sleep);
 $SIG{TERM} = 'IGNORE';
 my $end = time + 30;
 while (time < $end) {
-    if (@ARGV && -e $ARGV[0]) { sleep(30); exit }
     my $child = fork;
     if (!defined $child) { sleep(0.05); next }
     exit if $child;

@@ -19,6 +19,7 @@ pub(crate) mod kernel;
 pub(crate) mod mysql_proxy;
 pub(crate) mod network;
 pub(crate) mod outcome;
+pub(crate) mod own_process;
 pub(crate) mod ports;
 pub(crate) mod postgres;
 pub(crate) mod process;
