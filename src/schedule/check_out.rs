@@ -125,6 +125,7 @@ impl ScheduledJob {
             self.begin_run(&mut start.clone(), entry.grant.token);
         }
 
+        self.withdraw_interruption(entry, start);
         self.open_due_time(start);
         self.records.finish_run(
             entry,
@@ -139,6 +140,19 @@ impl ScheduledJob {
             self.records.record_or_add(start).settle();
         } else if uses_up_a_try(entry, start) {
             self.records.use_up_try();
+        }
+    }
+
+    /// A run that reports its end after its lease has expired may already have a successor, which has
+    /// counted it as interrupted. It must count only once.
+    fn withdraw_interruption(&mut self, entry: &Entry, start: &ScheduledStart) {
+        let has_successor = self
+            .records
+            .run_for(start)
+            .is_some_and(|run| run.token > entry.grant.token);
+        if has_successor && start.end_cause != JobEndCause::Interrupted {
+            let record = self.records.record_or_add(start);
+            record.set_earlier_interruptions(record.earlier_interruptions().saturating_sub(1));
         }
     }
 
@@ -283,6 +297,31 @@ mod tests {
         let before = key.rows.clone();
         key.check_out(&lease(1, 1), 3, &hourly(60), 122);
         assert_eq!(key.rows, before);
+    }
+
+    #[test]
+    fn a_failure_that_is_reported_after_a_takeover_counts_once() {
+        use crate::lock::Token;
+        use crate::schedule::{SkipReason, Stage, fixtures};
+
+        for (tries, expected) in [(2, Some(2)), (3, None)] {
+            let [first, second, third] = ["web-1", "web-2", "web-3"].map(|host| {
+                let mut start = fixtures::start(host, "report", 60);
+                start.policy.tries = Some(tries);
+                start
+            });
+            let mut key = TestKey::default();
+            key.check_in(&first, Stage::Granted(Token(1)), 60);
+            key.check_in(&second, Stage::Granted(Token(2)), 62);
+            key.check_out(&lease(1, 1), 3, &first, 63);
+            key.check_out(&lease(2, 1), 3, &second, 64);
+
+            let used = match key.check_in(&third, Stage::Arriving, 65).skip_reason {
+                Some(SkipReason::OutOfTries(count)) => Some(count),
+                _ => None,
+            };
+            assert_eq!(used, expected, "--tries {tries}");
+        }
     }
 
     #[test]
