@@ -516,6 +516,13 @@ impl Admin for PostgresStore {
     }
 }
 
+impl Drop for PostgresStore {
+    /// After `dblock acquire`, this client neither rests nor renews nor releases.
+    fn drop(&mut self) {
+        self.record_predecessor();
+    }
+}
+
 impl Link for PostgresStore {
     fn prepare(&mut self) {
         self.client.prepare();

@@ -3,7 +3,31 @@
 use crate::support::store::TestStore;
 use crate::support::{on_sql_stores, wait};
 
-on_sql_stores!(the_expired_run_ends_before_its_successor_begins);
+on_sql_stores!(
+    the_expired_run_ends_before_its_successor_begins,
+    acquire_records_the_lease_that_it_takes_over
+);
+
+fn acquire_records_the_lease_that_it_takes_over(store: &TestStore) {
+    for (key, option) in [("plain", ""), ("kept", "--while-pid $$")] {
+        let acquire = format!("dblock acquire --key {key} --ttl 1h");
+        let lost = store.shell(&acquire).run().code(0);
+        store.expire(key);
+        store
+            .shell(&format!("{acquire} {option}; exit"))
+            .run()
+            .code(0);
+
+        wait::until("the expired lease to be recorded", || {
+            let history = store.dblock().args(["history", "--json", key]).run().json();
+            let is_recorded =
+                history.as_array().into_iter().flatten().any(|entry| {
+                    entry["outcome"] == "expired" && entry["owner"] == lost.text().trim()
+                });
+            wait::check(is_recorded, history.to_string())
+        });
+    }
+}
 
 fn the_expired_run_ends_before_its_successor_begins(store: &TestStore) {
     store.shell("dblock acquire --key k --ttl 5s").run().code(0);

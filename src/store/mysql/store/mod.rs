@@ -343,6 +343,13 @@ impl Admin for MysqlStore {
     }
 }
 
+impl Drop for MysqlStore {
+    /// After `dblock acquire`, this client neither rests nor renews nor releases.
+    fn drop(&mut self) {
+        self.record_predecessor();
+    }
+}
+
 impl Link for MysqlStore {
     fn prepare(&mut self) {
         // With `lock=row`, the row lock connects first, and would repeat a login that failed here.
