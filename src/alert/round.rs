@@ -237,6 +237,10 @@ impl Round {
         })
     }
 
+    pub(crate) fn has_reported_outage(&self) -> bool {
+        self.down_since.is_some()
+    }
+
     /// Returns whether an outage has begun, even one that is too short to have been sent.
     pub(super) fn is_outage_pending(&self) -> bool {
         self.down_since.is_some() || self.first_failure.is_some()

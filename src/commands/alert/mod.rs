@@ -143,6 +143,7 @@ impl Host {
                 Err(error) => error.downcast::<StoreError>()?,
             };
 
+            self.follow_other_run(round);
             let reading = Reading::StoreError(&error, clock::now());
             match round.plan(reading, clock::host_time()) {
                 Plan::Retry => clock::pause(RETRY),
@@ -157,6 +158,17 @@ impl Host {
                     return Ok(Exit::SUCCESS);
                 }
             }
+        }
+    }
+
+    /// Takes over what another run of this line has stored, if that has reported the outage meanwhile.
+    /// A run tries for a minute, so the next one may start before it is done.
+    fn follow_other_run(&self, round: &mut Round) {
+        if !round.has_reported_outage()
+            && let Some(since) = self.outage_mark.since()
+            && let Some(memory_file) = &self.memory_file
+        {
+            *round = Round::new(self.recipient.key.clone(), memory_file.read(), Some(since));
         }
     }
 

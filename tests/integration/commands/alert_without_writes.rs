@@ -224,3 +224,33 @@ fn a_server_that_is_read_only_after_maintenance_pages_once() {
     assert_eq!(kinds("01-04 11:15"), ["store-up info"]);
     assert_eq!(kinds("01-04 11:20"), [""; 0]);
 }
+
+/// The second run stands for any that reports the outage while the first is still trying. Its broken
+/// settings make it do so at once.
+#[test]
+fn runs_that_overlap_report_an_outage_once() {
+    let store = TestStore::on_one_server();
+    let (url, proxy) = store.proxy();
+    let alert = || {
+        let call = store.dblock().env("DBLOCK_URL", &url);
+        call.env("XDG_STATE_HOME", store.file("state"))
+            .args(["alert", "--name", "ops"])
+    };
+
+    proxy.refuse();
+    let first = alert().start();
+    wait::until("an attempt", || {
+        wait::check(proxy.connections() > 0, first.facts())
+    });
+    let missing = store.file("missing");
+    let second = alert()
+        .env_remove(PASSWORD_VARIABLE)
+        .env("DBLOCK_PASSWORD_FILE", missing)
+        .run();
+    assert!(second.text().contains(DOWN), "{second:?}");
+
+    first.wait().code(0).stdout("").quiet();
+    proxy.pass();
+    let recovery = alert().run().code(0);
+    assert!(recovery.text().contains(UP), "{recovery:?}");
+}
