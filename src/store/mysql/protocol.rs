@@ -304,6 +304,7 @@ pub(super) struct Connection {
     pub(super) number: u32,
     /// Whether the login worked only because the server had the password in its cache.
     pub(super) relies_on_cache: bool,
+    pub(super) is_tidb: bool,
     /// Whether more results follow.
     has_more: bool,
 }
@@ -389,6 +390,7 @@ impl Connection {
             call: dial.call,
             number: greeting.connection_id(),
             relies_on_cache,
+            is_tidb: greeting.server_version_str().contains("-TiDB-"),
             has_more: false,
         })
     }

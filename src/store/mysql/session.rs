@@ -102,6 +102,8 @@ pub(super) struct Lacks {
     pub(super) clock: bool,
     /// The check of whether the server is read-only.
     pub(super) read_only: bool,
+    /// User-level locks that a waiter can check quickly. The greeting shows this for TiDB.
+    pub(super) user_locks: bool,
     pub(super) wsrep: Wsrep,
     pub(super) group: Group,
 }

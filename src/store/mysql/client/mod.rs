@@ -224,7 +224,11 @@ impl ReconnectingClient {
         match (self.open.take(), self.early_error.take()) {
             (Some(open), _) => Ok(open),
             (None, Some(error)) => Err(error),
-            (None, None) => connect::connect(&self.database, &mut self.dialer),
+            (None, None) => {
+                let open = connect::connect(&self.database, &mut self.dialer)?;
+                self.lacks.user_locks = open.is_tidb;
+                Ok(open)
+            }
         }
     }
 

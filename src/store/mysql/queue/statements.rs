@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Holder, Key, Owner, millis};
+use crate::lock::{BLOCK_SLOT, Holder, Key, Owner, millis};
 use crate::store::WAITER_FORGOTTEN;
 use crate::store::mysql::client::ReconnectingClient;
 use crate::store::mysql::session::{Lacks, unless_galera};
@@ -64,6 +64,12 @@ pub(super) fn sleep(
 /// Those of a Galera node are local to it, and TiDB's `IS_USED_LOCK` waits a second for each lock
 /// of another session.
 fn if_locks_work(call: &str, lacks: Lacks) -> String {
+    // TiDB evaluates a constant call even in the branch of an `IF` that is not taken.
+    if lacks.user_locks {
+        return "NULL".to_owned();
+    }
+
+    // A proxy greets with a version of its own, so the server has to check too.
     let call = unless_galera(call, lacks);
     format!("IF(@@version LIKE '%-TiDB-%',NULL,{call})")
 }
@@ -146,7 +152,8 @@ pub(super) struct KeyAndQueue {
 }
 
 /// Selects the key's rows and its waiters in one statement, because idle waiters repeat it for
-/// hours. The join gives a waiter the columns of the lock table, which are not known here.
+/// hours. The join only gives a waiter the columns of the lock table, which are not known here, so
+/// any single slot would do. With `ON FALSE`, MySQL 8.0 would plan a scan.
 ///
 /// No part may scan a table, or `log_queries_not_using_indexes` would log each look. The condition
 /// on `place` is always true. It offers the primary key where most waiters have this key.
@@ -165,7 +172,7 @@ pub(super) fn select_key_and_queue(key: &Key, checks_locks: bool, lacks: Lacks) 
         "SELECT waiters.*, {session} AS waiter_session, @@max_connections AS connections, leases.* \
          FROM (SELECT waiter_id, place, seen, {clock}-since AS waiting_ms FROM dblock_waiter \
          WHERE {is_waiting} AND place>0) AS waiters \
-         LEFT JOIN ({rows}) AS leases ON FALSE \
+         LEFT JOIN ({rows}) AS leases ON leases.slot={BLOCK_SLOT} \
          UNION ALL SELECT NULL, NULL, NULL, NULL, NULL, @@max_connections, leases.* FROM ({rows}) AS leases"
     )
 }

@@ -41,6 +41,11 @@ struct AttemptHandles {
 
 impl MysqlStore {
     pub(super) fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
+        // The first attempt's statements depend on the server's greeting.
+        if self.client.has_reliable_transactions.is_none() {
+            self.client.prepare();
+        }
+
         sql::acquire(request, |success| {
             self.attempt(request, success, locks::writer_exclusion(request))
         })

@@ -50,6 +50,33 @@ fn sleeps_and_looks_stay_out_of_the_slow_query_log() {
     );
 }
 
+/// Such a waiter polls, so no sleep hides its looks. `tests/long` also runs this on MySQL 8.0.
+#[test]
+fn the_looks_of_a_waiter_for_a_slot_stay_out_of_the_slow_query_log() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    server.execute(
+        "SET GLOBAL log_output = 'TABLE', general_log = ON, slow_query_log = ON, \
+         long_query_time = 60, log_queries_not_using_indexes = ON",
+    );
+    let run = || store.run("k").args(["--slots", "2", "--wait"]);
+    let _holders = [(); 2].map(|()| run().hold("exec sleep 600"));
+    let _waiter = run().job("true").start();
+
+    let is_look = "LIKE CONCAT('%waiter', '_session%')";
+    wait::until("twenty looks", || {
+        let seen = count(
+            &server,
+            &format!("mysql.general_log WHERE argument {is_look}"),
+        );
+        wait::check(seen >= 20, seen.to_string())
+    });
+    assert_eq!(
+        count(&server, &format!("mysql.slow_log WHERE sql_text {is_look}")),
+        0
+    );
+}
+
 #[test]
 fn a_waiter_still_sleeps_if_it_may_not_change_the_slow_query_log() {
     let store = TestStore::on_one_server();
@@ -73,6 +100,7 @@ fn a_waiter_still_sleeps_if_it_may_not_change_the_slow_query_log() {
 fn waiters_poll_in_order_on_a_server_that_says_it_is_tidb() {
     let server = Server::start_with(&["--version=8.0.11-TiDB-v8.5.3"]);
     let store = TestStore::on(&server);
+    server.execute("SET GLOBAL log_output = 'TABLE', general_log = ON");
     let (gate, order) = (store.gate(), store.file("order"));
     let holder = store.run("k").hold(&gate.wait());
 
@@ -82,9 +110,6 @@ fn waiters_poll_in_order_on_a_server_that_says_it_is_tidb() {
         await_waiters(&store, number);
         waiter
     });
-    let with_locks = "SELECT waiter_id FROM dblock_waiter \
-                      WHERE IS_USED_LOCK(CONCAT('dblock-waiter:', waiter_id))";
-    assert_eq!(store.query(with_locks).len(), 0);
     assert_eq!(sleepers(&store), 0);
 
     gate.open();
@@ -93,4 +118,7 @@ fn waiters_poll_in_order_on_a_server_that_says_it_is_tidb() {
         waiter.wait().code(0).quiet();
     }
     assert_eq!(std::fs::read_to_string(order).expect("a file"), "1\n2\n3\n");
+
+    let calls = "mysql.general_log WHERE argument RLIKE '(GET|IS_USED|RELEASE)_LOCK[(]'";
+    assert_eq!(count(&server, calls), 0);
 }
