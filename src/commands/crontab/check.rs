@@ -5,7 +5,7 @@ use anyhow::Error;
 use super::input::{Input, advice_to_name_file};
 use super::machine::Machine;
 use crate::cli::CrontabArgs;
-use crate::crontab::{self, Advice};
+use crate::crontab::{self, Advice, LineNote};
 use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
 
@@ -31,6 +31,11 @@ pub(super) fn check(
                     .map(Advice::in_one_line),
             );
             advice.extend(crontab::advice_on_settings(&table, &machine));
+            if input.is_ignored_by_cron() {
+                let text = "this host's cron is BusyBox's crond, which never reads this file; put the \
+                            entries, without the user name, into /etc/crontabs/USER";
+                advice.push(LineNote::new(1, text));
+            }
         }
         Err(problem) => problems.push(problem),
     }

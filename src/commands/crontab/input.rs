@@ -78,6 +78,13 @@ impl<'a> Input<'a> {
         Table::read(&self.text, args.format.or(format), machine)
     }
 
+    /// Returns whether the file is installed where this host's cron does not look.
+    pub(super) fn is_ignored_by_cron(&self) -> bool {
+        let path = self.file.and_then(|file| std::path::absolute(file).ok());
+        let is_installed = path.is_some_and(|path| path.starts_with("/etc"));
+        is_installed && self.system_file().is_some() && machine::has_busybox()
+    }
+
     /// Returns the file's name, if it is /etc/crontab or lies in a cron.d.
     fn system_file(&self) -> Option<String> {
         let path = std::path::absolute(self.file?).ok()?;

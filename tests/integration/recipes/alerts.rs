@@ -8,11 +8,12 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::{Host, cron_command, inline_code, recipe_in};
+use super::{Host, assert_systemd_accepts, cron_command, inline_code, recipe_in};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::further_stores::assert_test_names;
 use crate::support::ports::free_port;
-use crate::support::wait;
+use crate::support::store::TestStore;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 const PAGE: &str = include_str!("../../../docs/alerts.md");
 
@@ -231,6 +232,90 @@ fn kubernetes() {
     );
 }
 
+/// Each start has a new /tmp and no home, as under `DynamicUser=yes`.
+#[test]
+fn the_timer_reports_the_beginning_and_the_end_of_an_outage_once() {
+    let host = Host::with(TestStore::on_one_server(), &[]);
+    host.program(
+        "tell-slack",
+        "jq -r '.changes[].event' \"$DBLOCK_JSON_FILE\" >>\"$CALLS\"",
+    );
+    let [service, timer] = recipe_in(PAGE, "A host without cron")[..] else {
+        panic!("two units are expected");
+    };
+    assert_systemd_accepts(
+        &host,
+        &[
+            ("dblock-alert.service", service),
+            ("dblock-alert.timer", timer),
+        ],
+    );
+
+    let path = |name| host.store.file(name).display().to_string();
+    let service = service
+        .replace("/usr/bin/", "")
+        .replace("/usr/local/bin/", "")
+        .replace("/run/credentials/%n/password", &path("password"))
+        .replace("/var/lib/dblock-alert", &path("state"));
+    let settings = |name| {
+        service
+            .lines()
+            .filter_map(move |line| line.strip_prefix(name))
+    };
+    let script = format!(
+        "env -u HOME TMPDIR=$(mktemp -d -p .) {} {}",
+        settings("Environment=").collect::<Vec<_>>().join(" "),
+        settings("ExecStart=").collect::<String>()
+    );
+
+    for password in [PASSWORD, "wrong", "wrong", PASSWORD, PASSWORD] {
+        fs::write(path("password"), password).expect("a file");
+        host.call(&script)
+            .env_remove(PASSWORD_VARIABLE)
+            .run()
+            .code(0);
+    }
+    assert_eq!(
+        host.calls(),
+        "tell-slack \nstore-down\ntell-slack \nstore-up\n"
+    );
+}
+
+#[test]
+fn prometheus_sends_only_keys_with_the_prefix_to_the_pager() {
+    let host = Host::new(&[]);
+    host.call("dblock acquire --key preview-23 --ttl 1h")
+        .run()
+        .code(0);
+    host.store.expire("preview-23");
+    let metrics = host.call("dblock metrics").run().code(0);
+    assert!(
+        metrics
+            .text()
+            .contains("dblock_key_severity{key=\"preview-23\"} 3"),
+        "{metrics:?}"
+    );
+
+    let route = super::recipe("Keep CI off the pager")[1].replace('\n', "\n    ");
+    let settings = format!(
+        "route:\n  receiver: pager\n  routes:\n    {route}\nreceivers: [{{name: pager}}, {{name: mail}}]\n"
+    );
+    let file = host.store.file("alertmanager.yml");
+    fs::write(&file, settings).expect("a file");
+    for (labels, receiver) in [
+        ("alertname=DblockJobInTrouble key=preview-23", "mail\n"),
+        ("alertname=DblockJobInTrouble key=prod-report", "pager\n"),
+        ("alertname=DblockStoreDown", "pager\n"),
+    ] {
+        let test = prometheus_tool("amtool").args(["config", "routes", "test", "--config.file"]);
+        test.arg(&file)
+            .args(labels.split(' '))
+            .run()
+            .code(0)
+            .stdout(receiver);
+    }
+}
+
 #[test]
 fn watcher_is_pinged_unless_the_line_could_not_notify() {
     let (host, service) = (Host::new(&[]), Service::start());
@@ -247,17 +332,21 @@ fn watcher_is_pinged_unless_the_line_could_not_notify() {
 }
 
 pub(super) fn promtool() -> Dblock {
+    prometheus_tool("promtool")
+}
+
+fn prometheus_tool(name: &str) -> Dblock {
     assert_test_names("prometheus");
 
     let root = std::env::var("DBLOCK_TEST_PROMETHEUS").unwrap_or_default();
     match root.as_str() {
-        "" => Dblock::program("promtool"),
-        root => Dblock::program(format!("{root}/usr/bin/promtool")),
+        "" => Dblock::program(name),
+        root => Dblock::program(format!("{root}/usr/bin/{name}")),
     }
 }
 
 #[test]
-fn the_metrics_have_a_job_without_a_schedule_only_if_it_is_named() {
+fn the_metrics_have_the_failures_of_an_unscheduled_job_only_if_it_is_named() {
     let host = Host::new(&[]);
     for _ in 0..2 {
         host.store.run("deploy").job("exit 1").run().code(1);

@@ -324,6 +324,26 @@ fn slow_image_with_cron() {
 }
 
 #[test]
+fn slow_alpine_image() {
+    let Some(site) = Site::new() else { return };
+    let image = site.recipe("An image with cron");
+    site.write("/srv/config.toml", &image[0]);
+    site.write("/srv/crontab", &image[1].replace(" deploy ", " "));
+    site.run(
+        "root",
+        "mkdir /etc/crontabs && cp \"$(command -v busybox)\" /usr/sbin/busybox &&
+         ln -sf busybox /usr/sbin/crond",
+    );
+
+    site.write("/etc/cron.d/app", &image[1]);
+    site.start_containers(&site.recipe("An Alpine image")[0]);
+    let remarks = site.run("root", "dblock crontab --check --strict -v /etc/cron.d/app");
+    assert!(remarks.contains("never reads this file"), "{remarks}");
+
+    site.assert_runs_once_and_reports("report.sh", "report: FAILING");
+}
+
+#[test]
 fn slow_image_with_supercronic() {
     let Some(site) = Site::new() else { return };
     let [crontab, dockerfile] = &site.recipe("An image with supercronic")[..] else {

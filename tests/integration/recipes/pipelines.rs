@@ -6,8 +6,10 @@ use std::time::Duration;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use super::{Host, inline_code, recipe_in};
+use crate::support::host_names::may_name_hosts;
 use crate::support::ports::free_port;
 use crate::support::postgres::{Database, Postgres};
+use crate::support::process::Process;
 use crate::support::running::Running;
 use crate::support::store::{Gate, TestStore};
 use crate::support::{PASSWORD, wait};
@@ -48,6 +50,37 @@ fn a_later_version_ends_the_problem_of_a_failed_migration() {
     container("3").code(0);
     host.call("dblock status --check").run().code(0);
     assert_eq!(host.calls().matches("server").count(), 1);
+}
+
+#[test]
+fn an_init_container_that_is_told_to_stop_starts_no_migration() {
+    if !may_name_hosts() {
+        return;
+    }
+    let host = Host::with(TestStore::on_one_server(), &["migrate"]);
+    let mut lines = recipe_in(PAGE, "Migrate once")[1].lines();
+    let command = lines.find_map(|line| line.trim().strip_prefix("command: "));
+    let command: Vec<String> = serde_json::from_str(command.expect("a command")).expect("an array");
+    let container = || {
+        let as_first_process =
+            r#"exec unshare --map-root-user --pid --fork --mount-proc --kill-child "$@""#;
+        host.call(as_first_process).arg("sh").args(&command).start()
+    };
+
+    let gate = host.store.gate();
+    let other = host.store.run("migrate").hold(&gate.wait());
+    let waiting = container();
+    host.wait_for_waiters("migrate", 1);
+    let pid = waiting.pid();
+    let first_process = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
+    Process::printed(first_process.expect("a child").trim()).signal(SIGTERM);
+    waiting.wait().code(143);
+
+    gate.open();
+    other.wait().code(0);
+    assert_eq!(host.calls(), "");
+    container().wait().code(0);
+    assert_eq!(host.calls(), "migrate \n");
 }
 
 #[test]
