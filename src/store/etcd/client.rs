@@ -34,30 +34,12 @@ pub(super) struct Gateway {
 ///
 /// A token names a position in that log, and etcd answers a request only once it has got that far.
 /// After a restore from a snapshot, it may never get there. But a member that hangs is just as silent,
-/// and its jobs have no time to log in all at once. So a token is dropped only when two addresses have
-/// ignored it, or when one has and no other can be reached.
-#[derive(Debug)]
+/// and its jobs have no time to log in all at once. So a token is dropped only if a member ignores it
+/// right after answering the same request without it.
+#[derive(Clone, Debug)]
 struct Login {
     password: Secret,
     token: Secret,
-    /// The address that has ignored the token since its last answer.
-    ignored_by: Option<Peer>,
-    /// Whether that has happened during the current search for a member.
-    was_just_ignored: bool,
-}
-
-impl Login {
-    /// Notes that `peer` has not answered. Returns `None` if that is enough to drop the token.
-    fn ignored(self, peer: &Peer) -> Option<Self> {
-        if self.ignored_by.as_ref().is_some_and(|other| other != peer) {
-            return None;
-        }
-        Some(Self {
-            ignored_by: Some(peer.clone()),
-            was_just_ignored: true,
-            ..self
-        })
-    }
 }
 
 impl Gateway {
@@ -76,19 +58,6 @@ impl Gateway {
         self.clock.map_or_else(clock::time_of_day, ServerClock::now)
     }
 
-    /// Returns the `kept` connection, or else a new one to the first member that answers.
-    fn connect(&mut self, kept: Option<HttpConnection>) -> Result<HttpConnection> {
-        if let Some(login) = self.login.get_mut() {
-            login.was_just_ignored = false;
-        }
-
-        let connection = self.dialer.resume(kept, |dial| log_in(dial, &self.login));
-        if connection.is_err() {
-            self.login.get_mut().take_if(|login| login.was_just_ignored);
-        }
-        connection
-    }
-
     /// Sends a request, and returns the answer.
     pub(super) fn ask(&mut self, path: &str, request: &Value) -> Result<Body> {
         self.try_ask(path, request)?
@@ -103,15 +72,10 @@ impl Gateway {
     ) -> Result<Result<Body, GatewayError>> {
         let kept = self.open.take().filter(|open| !open.stream.is_closed());
         let is_new = kept.is_none();
-        let mut open = self.connect(kept)?;
-        let answer = open.ask(path, request).map_err(|error| {
-            // A connection to a proxy can outlast the restore.
-            if is_timeout(&error) {
-                let login = self.login.get_mut();
-                *login = login.take().and_then(|login| login.ignored(&open.peer));
-            }
-            self.dialer.lost(&error)
-        })?;
+        let mut open = self.dialer.resume(kept, |dial| log_in(dial, &self.login))?;
+        let answer = open
+            .ask(path, request)
+            .map_err(|error| self.dialer.lost(&error))?;
         self.clock = open.clock.or(self.clock);
 
         match &answer {
@@ -143,7 +107,7 @@ impl Gateway {
         let mut watch = match self.watch.take() {
             Some(watch) if watch.keys == keys && watch.host == host => watch,
             _ => OpenWatch {
-                connection: self.connect(None)?,
+                connection: self.dialer.resume(None, |dial| log_in(dial, &self.login))?,
                 host: self.dialer.host(),
                 opened_at: clock::now(),
                 keys,
@@ -225,7 +189,6 @@ impl OpenWatch {
 #[derive(Debug)]
 struct HttpConnection {
     stream: Stream,
-    peer: Peer,
     /// The scheme and host of all URLs.
     origin: String,
     /// Sent with each request. One of them is the token of the login.
@@ -272,7 +235,6 @@ impl HttpConnection {
 fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnection, Failure> {
     let mut open = HttpConnection {
         stream: dial.open()?,
-        peer: dial.peer.clone(),
         origin: origin(&dial.peer),
         headers: Vec::new(),
         clock: None,
@@ -286,13 +248,12 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
         error => error,
     };
 
-    // The last login is taken out here, and put back unless its token has to be dropped.
     let mut login = None;
     let mut reuses_token = false;
     if let Some((name, password)) = dial.server.login() {
-        login = last
-            .take()
-            .filter(|last| last.password.reveal() == password);
+        last.borrow_mut()
+            .take_if(|last| last.password.reveal() != password);
+        login = last.borrow().clone();
         reuses_token = login.is_some();
         if !reuses_token {
             let request = json!({"name": name, "password": password});
@@ -303,47 +264,45 @@ fn log_in(dial: &Dial<'_>, last: &RefCell<Option<Login>>) -> Result<HttpConnecti
             login = token.map(|token| Login {
                 password: Secret::new(password.to_owned()),
                 token: Secret::new(token),
-                ignored_by: None,
-                was_just_ignored: false,
             });
+            last.replace(login.clone());
         }
-    }
-    if let Some(login) = &login {
-        open.headers.push(("authorization", login.token.clone()));
     }
 
+    // A member refuses a read without a token, but only once it has heard from its cluster.
     let request = json!({"key": encoded(keys::PREFIX)});
-    let answer = match open.ask("kv/range", &request) {
-        Ok(answer) => answer,
-        Err(error) => {
-            // Only silence speaks against the token, and a broken connection does not.
-            if is_timeout(&error) {
-                login = login.and_then(|login| login.ignored(&dial.peer));
-            }
-            last.replace(login);
-            return Err(broken(error));
-        }
+    let began = clock::now();
+    if reuses_token {
+        open.ask("kv/range", &request).map_err(broken)?.ok();
+    }
+
+    if let Some(login) = login {
+        open.headers.push(("authorization", login.token));
+    }
+    let sent = clock::now();
+    let answer = open.ask("kv/range", &request);
+
+    // The member's own time limit may run out first. A member that is merely slow has taken about as
+    // long without the token.
+    let is_unanswered = match &answer {
+        Ok(answer) => answer.as_ref().is_err_and(GatewayError::is_of_member),
+        Err(error) => is_timeout(error),
     };
-    let probe = match answer {
+    if reuses_token && is_unanswered && clock::now() - sent > 2 * (sent - began) {
+        last.take();
+    }
+
+    let probe = match answer.map_err(broken)? {
         // The token has expired, or this member has restarted and forgotten it.
         Err(refusal) if reuses_token && (refusal.is_old_login() || !refusal.is_of_member()) => {
+            last.take();
             return log_in(dial, last);
-        }
-        // The member's own time limit has run out, or it has lost its cluster.
-        Err(refusal) if refusal.is_of_member() => {
-            last.replace(login.and_then(|login| login.ignored(&dial.peer)));
-            return Err(refused(refusal).into());
         }
         answer => answer.map_err(refused)?,
     };
     if probe.is_none_or(|body| body.header.is_none()) {
         return Err(StoreError::Unreachable(error::not_etcd(dial.server)).into());
     }
-    last.replace(login.map(|login| Login {
-        ignored_by: None,
-        was_just_ignored: false,
-        ..login
-    }));
 
     // With this header, a member without a leader refuses at once and ends its watches, which
     // leaves time to try other members. The login omits the header, to wait out an election.

@@ -56,7 +56,7 @@ impl Etcd {
             }
             if head.contains("auth/authenticate") {
                 self.logins.fetch_add(1, SeqCst);
-            } else if self.hangs_up.swap(false, SeqCst) {
+            } else if head.contains("authorization") && self.hangs_up.swap(false, SeqCst) {
                 return Ok(());
             }
 
@@ -155,7 +155,7 @@ fn read(gateway: &mut Gateway, is_holding: bool) -> Result<()> {
 }
 
 #[test]
-fn waiters_and_holders_lose_at_most_two_requests_to_a_restore() {
+fn waiters_and_holders_lose_one_request_to_a_restore_or_two_behind_a_proxy() {
     for members in [1, 3] {
         for (keeps_connections, is_holding) in [(false, false), (true, false), (true, true)] {
             let etcd = Etcd {
@@ -165,7 +165,7 @@ fn waiters_and_holders_lose_at_most_two_requests_to_a_restore() {
             let lost =
                 requests_lost_to_a_restore(etcd, members, |gateway| read(gateway, is_holding));
             assert!(
-                lost <= 2,
+                lost <= 1 + usize::from(keeps_connections),
                 "{lost} of {members}, {keeps_connections}, {is_holding}"
             );
         }
@@ -189,16 +189,19 @@ fn a_holder_that_reconnects_tries_its_token_once() {
     assert_eq!(lost, 1);
 }
 
-/// `localhost` often has a second address, on which nothing listens.
+/// Behind a load balancer, the next connection may reach another member.
 #[test]
-fn a_token_is_dropped_if_the_only_address_that_works_ignores_it() {
+fn a_token_outlasts_a_hang_of_the_only_address() {
     let etcd = Arc::new(Etcd::default());
     let members = etcd.start(1);
-    let mut gateway = gateway_to(&format!("{},127.0.0.1:1", addresses(&members)), 5 * TIMEOUT);
+    let mut gateway = gateway_to(&addresses(&members), 5 * TIMEOUT);
     read(&mut gateway, false).expect("an answer");
 
-    etcd.is_restored.store(true, SeqCst);
-    assert!((0..3).any(|_| read(&mut gateway, false).is_ok()));
+    etcd.is_first_hung.store(true, SeqCst);
+    read(&mut gateway, true).expect_err("the member hangs");
+    etcd.is_first_hung.store(false, SeqCst);
+    read(&mut gateway, true).expect("an answer");
+    assert_eq!(etcd.logins.load(SeqCst), 1);
 
     drop(gateway);
     finish(members);
