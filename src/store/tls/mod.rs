@@ -31,3 +31,6 @@ pub(super) use error::{TlsFault, explain, is_mismatch};
 pub(super) use files::KeyFile;
 pub(super) use mode::TlsMode;
 pub(super) use settings::Tls;
+#[cfg(test)]
+#[cfg(feature = "default")]
+pub(super) use settings::crypto_provider;

@@ -4,6 +4,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring::{self, kx_group};
 use rustls::pki_types::ServerName;
 use rustls::sign::SingleCertAndKey;
@@ -16,6 +17,13 @@ use super::trust::Verifier;
 use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
 use crate::system::files::{expand_home, read_string};
+
+/// Returns the cryptography of `ring`. It has no post-quantum key exchange, which is why rustls
+/// advises against it, but the alternative needs a second C library.
+#[expect(deprecated, reason = "see above")]
+pub(in crate::store) fn crypto_provider() -> CryptoProvider {
+    ring::default_provider()
+}
 
 /// All connections share one configuration, so that they resume TLS sessions.
 #[derive(Clone)]
@@ -165,7 +173,7 @@ impl Tls {
     }
 
     fn build(&self, mode: TlsMode, files: Arc<TlsFiles>) -> Result<Arc<ClientConfig>, UrlError> {
-        let mut provider = ring::default_provider();
+        let mut provider = crypto_provider();
         // P-256 comes first: MySQL asks for it, and MariaDB takes three times as long for P-384.
         provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
 

@@ -2,11 +2,14 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
 };
+use rustls::ServerConfig;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 /// An authority, and the file with its certificate.
 pub(crate) struct Authority {
@@ -89,4 +92,15 @@ impl Certificate {
         write(".pem", &self.chain);
         write("-key.pem", &self.key);
     }
+}
+
+/// Returns the configuration of a TLS server that presents this certificate.
+pub(crate) fn server_config(key: CertifiedKey) -> ServerConfig {
+    #[expect(deprecated, reason = "dblock uses ring too")]
+    let provider = rustls::crypto::ring::default_provider();
+    ServerConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports them")
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)))
 }

@@ -340,7 +340,7 @@ fn a_signature_with_sha_1_is_refused() {
         sent: &[],
         lists: None,
         now: seconds_after(with_sha_1.fields.validity().not_before, 3600),
-        algorithms: rustls::crypto::ring::default_provider()
+        algorithms: crate::store::tls::crypto_provider()
             .signature_verification_algorithms
             .all,
         signatures: Cell::new(0),

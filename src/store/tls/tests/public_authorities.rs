@@ -26,7 +26,7 @@ fn verify(server: &Subject) -> Result<(), String> {
         public_authorities: public.roots.leak(),
         fingerprints: Vec::new(),
         follows_libpq: false,
-        algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+        algorithms: crate::store::tls::crypto_provider().signature_verification_algorithms,
     };
 
     let host = HOST.try_into().expect("a name");

@@ -3,16 +3,16 @@
 
 use std::io;
 use std::net::{TcpListener, TcpStream};
-use std::sync::Arc;
 use std::thread;
 
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, digest};
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use rustls::sign::CertifiedKey;
+use rustls::{ServerConnection, StreamOwned};
 
+use crate::support::certificates::server_config;
 use crate::support::dblock::Dblock;
 use crate::support::wire::{self, Packet, ServerError};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
@@ -35,9 +35,7 @@ fn serve(
     greeting.payload.splice(1..6, *b"11.4.2-MariaDB");
     greeting.write(&mut client)?;
     Packet::read(&mut client)?;
-    let config = ServerConfig::builder()
-        .with_no_client_auth()
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+    let config = server_config(key);
     let mut client = StreamOwned::new(ServerConnection::new(config.into()).expect("TLS"), client);
     let (number, payload) = (Packet::read(&mut client)?.number + 1, answer.to_vec());
     *received += 1;

@@ -7,9 +7,9 @@ use std::thread;
 
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::CertifiedKey;
 
-use crate::support::certificates::Authority;
+use crate::support::certificates::{Authority, server_config};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
@@ -131,9 +131,7 @@ fn a_certificate_without_its_key_is_refused_even_if_any_would_do() {
     let chain = CertificateDer::from_pem_slice(shown.chain.as_bytes()).expect("a certificate");
     let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes()).expect("a key");
     let key = rustls::crypto::ring::sign::any_supported_type(&key).expect("a key");
-    let pair = SingleCertAndKey::from(CertifiedKey::new(vec![chain], key));
-    let config = rustls::ServerConfig::builder().with_no_client_auth();
-    let config = Arc::new(config.with_cert_resolver(Arc::new(pair)));
+    let config = Arc::new(server_config(CertifiedKey::new(vec![chain], key)));
     let (output, received) =
         answered_by("sslmode=require&channel_binding=require", |mut client| {
             client.read_exact(&mut [0; 8]).expect("a request for TLS");
