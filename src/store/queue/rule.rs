@@ -103,7 +103,7 @@ impl Rivals {
     fn had_its_chance(&self, rival: &Rival, waiter: &WaiterAhead, vacancy: &Vacancy) -> bool {
         let gone = self.by_id.iter().filter(|(_, it)| it.place < rival.place);
         let wanted = Vec::from_iter(gone.map(|(id, _)| id.demand().and_then(Demand::slot)));
-        let mut untouched = vacancy.intersection(&self.vacancy);
+        let mut untouched = vacancy.common_slots(&self.vacancy);
         for slot in wanted.iter().flatten() {
             untouched.take(*slot);
         }

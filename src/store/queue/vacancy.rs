@@ -85,11 +85,10 @@ impl Vacancy {
         readers == 0 && rest.admits(demand) && count(Demand::AnySlot) < rest.slots.len()
     }
 
-    /// Returns what was vacant both now and `earlier`.
-    pub(super) fn intersection(&self, earlier: &Self) -> Self {
+    /// Returns the writers' slots that were vacant both now and `earlier`.
+    pub(super) fn common_slots(&self, earlier: &Self) -> Self {
         Self {
             slots: &self.slots & &earlier.slots,
-            readers: self.readers.min(earlier.readers),
             ..Self::default()
         }
     }

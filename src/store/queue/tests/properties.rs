@@ -46,7 +46,7 @@ struct Story {
 impl Story {
     fn new(seed: u64) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
-        let slots = random.u16(2..5);
+        let slots = random.u16(1..5);
         let pace = [Pace::ByPlace, Pace::Front][random.usize(..2)];
         let mut key = FakeKey::with_all_held(slots, pace, seed);
         key.far_from = [usize::MAX, usize::MAX, 4][random.usize(..3)];
@@ -54,6 +54,11 @@ impl Story {
         let mut demands = Vec::from_iter((0..slots).map(Demand::Slot));
         demands.extend(vec![Demand::AnySlot; random.usize(..3)]);
         demands.extend(vec![Demand::Shared; random.usize(..3)]);
+
+        // The usual queue, in which all want the same.
+        if seed.is_multiple_of(3) {
+            demands = vec![Demand::AnySlot];
+        }
 
         for (_, end) in &mut key.leases {
             *end = key.now + SECOND * random.u32(..60);
@@ -72,13 +77,14 @@ impl Story {
         if is_eventful && self.random.f64() < 0.04 {
             key.arrive(self.demands[self.random.usize(..self.demands.len())]);
         }
-        // Where all are alike, a waiter without a connection may be overtaken once those ahead die.
-        let is_mixed = |first| key.waiters.iter().any(|it| it.demand != first);
-        let may_die = key.waiters.first().is_some_and(|it| is_mixed(it.demand));
         let mut has_changed = false;
-        if is_eventful && may_die && self.random.f64() < 0.005 {
+        if is_eventful && !key.waiters.is_empty() && self.random.f64() < 0.005 {
             let victim = self.random.usize(..key.waiters.len());
-            key.waiters[victim].is_stopped = true;
+            // A host that crashes may take the whole front of the queue with it.
+            let first = if self.random.f64() < 0.25 { 0 } else { victim };
+            for waiter in &mut key.waiters[first..=victim] {
+                waiter.is_stopped = true;
+            }
             has_changed = true;
         }
 

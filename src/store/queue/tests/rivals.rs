@@ -113,6 +113,16 @@ fn a_slot_that_was_taken_at_the_last_look_was_no_chance_for_a_rival() {
 }
 
 #[test]
+fn a_reader_gets_new_time_whoever_has_left_before_it() {
+    for demand in [Shared, AnySlot, Slot(0)] {
+        let (gone, reader) = (wanting(demand), wanting(Shared));
+        let mut own = Decider::wanting(Slot(1));
+        own.look(0, &[], &[&gone, &reader]);
+        assert_eq!(own.look(2, &[], &[&reader]), Some(5), "{demand:?}");
+    }
+}
+
+#[test]
 fn a_renewal_without_a_demand_counts_only_in_time() {
     let old = waiter(Owner::generate());
     let mut own = Decider::wanting(Slot(0));
