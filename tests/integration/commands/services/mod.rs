@@ -11,7 +11,7 @@ use nix::sys::signal::Signal::SIGTERM;
 
 use crate::compat::hosts::{Host, Store};
 use crate::support::store::TestStore;
-use crate::support::{assert_in_time, assert_promise, cleanup, wait};
+use crate::support::{assert_promise, cleanup, wait};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -252,10 +252,9 @@ mod real_durations {
         let _again = run("stopped").hold("exec sleep 900");
         host.ok("retire dead");
         sleep(MINUTE + Duration::from_secs(10));
-        let sent = alert();
-        assert_in_time!(
-            sent == "dead recovered info DOWN\nstopped recovered info DOWN\n",
-            "{sent}"
+        assert_eq!(
+            alert(),
+            "dead recovered info DOWN\nstopped recovered info DOWN\n"
         );
         host.ok("status --check");
 
