@@ -254,3 +254,68 @@ fn timing_a_renewal_counts_while_the_guard_lists(host: &Host) {
     host.listings.resume();
     running.wait().code(5);
 }
+
+/// Whoever is left to kill the job has to go on after the first round. A job that keeps forking
+/// shows that only by chance, so this one forks just after the listing has passed it.
+mod processes_that_the_listing_has_missed {
+    use super::*;
+    use crate::support::jobs::{CHAIN, perl};
+
+    #[test]
+    fn are_killed_by_the_guard() {
+        assert_killed(|host, running| {
+            host.processes.spare(running.pid()).kill();
+            running.process().kill();
+        });
+    }
+
+    #[test]
+    fn are_killed_by_the_spare() {
+        assert_killed(|host, running| {
+            running.signal(SIGSTOP);
+            running.process().wait_until_stopped();
+            guard_of_started_job(host, running).kill();
+        });
+    }
+
+    #[test]
+    fn are_killed_by_dblock() {
+        assert_killed(|host, running| {
+            let guard = guard_of_started_job(host, running);
+            host.processes.spare(running.pid()).kill();
+            guard.kill();
+        });
+    }
+
+    fn assert_killed(remove_the_other_killers: impl Fn(&Host, &Running)) {
+        let host = Host::new(ChildrenFiles::Present);
+        let (gate, ready) = (host.store.gate(), host.store.file("ready"));
+        let chain = perl(CHAIN, &["50", ready.to_str().expect("UTF-8")]);
+        let daemon = format!("sleep 100 & echo $!; {}; {chain}; :", gate.wait());
+        let job = format!(
+            "trap '' TERM; echo $$; (setsid sh -c {} &); exec sleep 100",
+            quoted(&daemon)
+        );
+        let mut running = host.start("--ttl 10s --kill-after 100ms", &job);
+        let [first, child_of_daemon] = running.processes(2)[..] else {
+            unreachable!()
+        };
+
+        host.listings.stall_at(child_of_daemon);
+        remove_the_other_killers(&host, &running);
+        host.listings.wait_until_stalled();
+        wait::until("the group to be killed", || {
+            wait::check(!first.is_alive(), running.facts())
+        });
+
+        gate.open();
+        wait::until("the daemon to fork", || {
+            wait::check(ready.exists(), running.facts())
+        });
+        host.listings.resume_at(child_of_daemon);
+        wait::promised_within(wait::LIMIT, "the job to die", || {
+            let alive = host.processes.job();
+            wait::check(alive.is_empty(), format!("{alive:?}"))
+        });
+    }
+}

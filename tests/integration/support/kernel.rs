@@ -21,25 +21,32 @@ const LISTING: &str = r#"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-DIR *opendir(const char *path) {
-    const char *stall = getenv("TEST_STALL"), *stalled = getenv("TEST_STALLED");
-    if (stall && !strncmp(path, "/proc", 5)) {
-        for (int i = 0; i < 12000 && !access(stall, F_OK); i++) {
-            mkdir(stalled, 0700);
-            usleep(10000);
-        }
+static void stall(const char *flag) {
+    for (int i = 0; i < 12000 && !access(flag, F_OK); i++) {
+        mkdir(getenv("TEST_STALLED"), 0700);
+        usleep(10000);
     }
+}
+
+DIR *opendir(const char *path) {
+    if (getenv("TEST_STALL") && !strncmp(path, "/proc", 5)) stall(getenv("TEST_STALL"));
     DIR *(*real)(const char *) = dlsym(RTLD_NEXT, "opendir");
     return real(path);
 }
 
 int open64(const char *path, int flags, ...) {
     const char *name = strrchr(path, '/');
+    if (getenv("TEST_STALL") && !strncmp(path, "/proc/", 6) && !strcmp(name, "/stat")) {
+        char flag[4096];
+        snprintf(flag, sizeof flag, "%s-at-%d", getenv("TEST_STALL"), atoi(path + 6));
+        stall(flag);
+    }
     if (getenv("TEST_NO_CHILDREN") && name && !strcmp(name, "/children")) {
         errno = ENOENT;
         return -1;
@@ -159,6 +166,16 @@ impl Listings {
     /// Makes each listing hang until [`Self::resume`], or for two minutes.
     pub(crate) fn stall(&self) {
         fs::write(self.file("stall"), "").expect("a file");
+    }
+
+    /// Makes each listing hang when it gets to `process`, until [`Self::resume_at`].
+    pub(crate) fn stall_at(&self, process: Process) {
+        fs::write(self.file(&format!("stall-at-{}", process.pid())), "").expect("a file");
+    }
+
+    pub(crate) fn resume_at(&self, process: Process) {
+        let flag = self.file(&format!("stall-at-{}", process.pid()));
+        fs::remove_file(flag).expect("the listings hang");
     }
 
     #[track_caller]

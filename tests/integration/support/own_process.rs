@@ -6,12 +6,24 @@ use super::TOO_SLOW;
 use super::cleanup;
 use super::dblock::Dblock;
 use super::host_names::may_name_hosts;
+use super::kernel::refusing;
 
 const IS_RERUN: &str = "TEST_IS_ON_ITS_OWN";
 
 /// Calls `test` in a new process.
 pub(crate) fn in_own_process(test: impl FnOnce()) {
     rerun(r#"exec "$@""#, test);
+}
+
+/// Calls `test` in a new process, in which a system call fails.
+pub(crate) fn without_system_call(call: i64, test: impl FnOnce()) {
+    if env::var_os(IS_RERUN).is_some() {
+        return test();
+    }
+
+    let folder = cleanup::directory();
+    let older_kernel = refusing(folder.path(), call, 0, 0);
+    rerun(&format!(r#"exec {older_kernel} "$@""#), test);
 }
 
 /// Calls `test` in a new pid namespace, whose processes all die when it is over.

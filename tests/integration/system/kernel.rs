@@ -1,10 +1,16 @@
 //! On a kernel that lacks something, dblock works, or refuses before it takes the lock.
 
-use nix::libc;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
-use crate::support::cleanup;
+use dblock::system::processes::await_end;
+use nix::libc;
+use nix::unistd::Pid;
+
 use crate::support::kernel::refusing;
+use crate::support::own_process::without_system_call;
 use crate::support::store::TestStore;
+use crate::support::{cleanup, wait};
 
 #[test]
 fn a_job_runs_without_what_only_newer_kernels_have() {
@@ -24,6 +30,26 @@ fn a_job_runs_without_what_only_newer_kernels_have() {
         store.assert_free("k");
         store.shell(&format!("{older} dblock doctor")).run().code(0);
     }
+}
+
+#[test]
+fn the_end_of_a_process_is_awaited_without_pidfds() {
+    without_system_call(libc::SYS_pidfd_open, || {
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", "read x; sleep 0.3"])
+            .stdin(Stdio::piped());
+        let mut child = shell.spawn().expect("a shell");
+        let pid = Pid::from_raw(child.id().cast_signed());
+
+        let (start, limit) = (Instant::now(), Duration::from_millis(200));
+        assert!(!await_end(pid, limit));
+        assert!(start.elapsed() >= limit);
+
+        drop(child.stdin.take());
+        assert!(await_end(pid, wait::LIMIT));
+        assert!(child.try_wait().expect("a child").is_some());
+    });
 }
 
 #[test]

@@ -110,6 +110,20 @@ fn a_hidden_process_is_killed() {
     }
 }
 
+/// Outside the job's group, it has to be found before it can be signalled.
+#[test]
+fn a_hidden_daemon_is_asked_to_stop_before_it_is_killed() {
+    let store = TestStore::embedded();
+    let script = format!(
+        r#"{HIDDEN}; {AS_NOBODY}
+           nobody dblock run --key k --timeout 2s --kill-after 8s -- \
+               sh -c 'setsid "$0/hidden" 60 & trap "" TERM; wait $!; echo $?' "$0""#
+    );
+    if let Some(call) = in_a_container(&store, &script) {
+        call.run().code(124).stdout("143\n");
+    }
+}
+
 /// A member of the job's group that has become root keeps the lock until it exits, even if its user
 /// cannot see it.
 #[test]

@@ -194,6 +194,25 @@ fn only_a_request_to_stop_ends_the_retries_of_a_release() {
 
     assert_eq!(machine.step(Event::Signal(Sig::Winch), at(2000)), []);
     assert_eq!(machine.wake_at(), Some(at(12_000)));
+
+    assert_eq!(machine.step(Event::Signal(Sig::Term), at(2000)), []);
+    assert_eq!(machine.wake_at(), Some(at(1000) + 2 * line().call_limit()));
+}
+
+/// Whoever has sent the signal is waiting for dblock to exit.
+#[test]
+fn a_refused_release_is_not_retried_after_a_request_to_stop() {
+    for (signals, is_done) in [(vec![], false), (vec![Event::Signal(Sig::Term)], true)] {
+        let mut machine = running();
+        drop(machine.handle_all(signals, at(500)));
+        let reports = vec![Event::JobEnded(Ended::Exited(0)), Event::JobGone];
+        assert_eq!(machine.handle_all(reports, at(1000)), [SUCCEEDED]);
+
+        let refusal = released(Err(StoreError::Denied("1045".into())));
+        let actions = machine.step(refusal, at(1010));
+        let has_finished = matches!(actions.last(), Some(Action::Finish(_)));
+        assert_eq!(has_finished, is_done, "{actions:?}");
+    }
 }
 
 /// A stopped dblock could not kill the job, or release the lease.

@@ -973,6 +973,26 @@ fn a_job_reads_after_bg_and_fg() {
     }
 }
 
+/// Nobody could continue the job if it were stopped, so its read fails, as it would without dblock.
+#[test]
+fn a_job_whose_shell_has_exited_cannot_read_the_terminal() {
+    let mut session = TerminalSession::new(BASH);
+    let (logout, gate) = (session.store.gate(), session.store.gate());
+    let job = format!("{}; read x </dev/tty; echo read:$?", gate.wait());
+    let run = session.run("", &job);
+    let script = session.script(&format!("set -m; {run} & {}", logout.wait()));
+    session.terminal.line(&format!("bash {}", script.display()));
+    session.begun();
+
+    logout.open();
+    session.terminal.prompt();
+    gate.open();
+    session.terminal.expect("read:1");
+    session.processes.vanishes();
+    session.store.assert_free("k");
+    session.terminal.exit();
+}
+
 /// Nobody could continue a session leader, such as a container's init.
 #[test]
 fn ctrl_z_without_a_shell_does_not_freeze_the_job() {

@@ -1,6 +1,10 @@
 //! A job in a pipeline, whose other members may also need the terminal.
 
+use dblock::system::processes::children;
+use nix::unistd::Pid;
+
 use super::*;
+use crate::support::pty::session_of;
 
 /// Prints its input like a pager, and waits for a line from the terminal.
 const PAGER: &str = "exec 3<&0; cat <&3 & read x </dev/tty; echo pager:$x; wait";
@@ -99,4 +103,26 @@ fn ctrl_z_stops_a_pipeline_and_fg_goes_on() {
     fs::write(&go, "").expect("the file can be made");
     session.over(6);
     session.terminal.exit();
+}
+
+/// As under `ssh -t`. The first process is not stopped, so dblock would not notice that its child is.
+#[test]
+fn ctrl_z_without_a_shell_does_not_freeze_a_job_that_has_taken_the_terminal() {
+    let store = TestStore::embedded();
+    let job = r#"read x; trap : TSTP; sh -c 'echo "$0":1; read x; echo got:$x' child"#;
+    let pipeline = format!("dblock run --key k -- sh -c {} | cat", quoted(job));
+    let mut terminal = Terminal::of(&store, &format!("sh -c {}", quoted(&pipeline)));
+    terminal.line("first");
+    terminal.expect("child:1");
+    let dblock = i32::try_from(store.row("k").pid).expect("a pid fits");
+    wait::until("the guard to leave the session", || {
+        let spare = children(Pid::from_raw(dblock));
+        let guard = spare.into_iter().flat_map(children).next().map(Pid::as_raw);
+        wait::check(guard.and_then(session_of) == guard, terminal.facts())
+    });
+
+    terminal.key(CTRL_Z);
+    terminal.line("second");
+    terminal.expect("got:second");
+    terminal.end().code(0);
 }
