@@ -77,6 +77,27 @@ fn an_outage_or_a_dead_host_costs_no_due_time() {
     try_seeds(scenario::ordinary_schedule, 2000);
 }
 
+#[test]
+fn seeds_that_once_broke_a_promise_keep_them_all() {
+    let replay = |scenario: fn(Dice) -> World, seed| {
+        let mut world = scenario(Dice::seeded(seed));
+        while world.step() {}
+        assert_eq!(world.broken, None, "seed {seed}");
+    };
+
+    // A start of an interval job is suspended until another host's success has expired.
+    for seed in [13_477, 41_211, 61_915, 97_530] {
+        replay(scenario::stormy_schedule, seed);
+    }
+    replay(scenario::with_a_queue, 20_824);
+
+    // A proxy repeats a request, whose lease then keeps its own sender out.
+    replay(scenario::stormy_schedule, 87_427);
+
+    // A late run succeeds after the first try for the next due time, and rightly counts for that.
+    replay(scenario::stormy_schedule, 95_271);
+}
+
 /// Visits every state that two hosts can reach with a given number of faults.
 #[test]
 #[ignore = "too slow for a plain cargo test: run tests/run"]
@@ -106,19 +127,20 @@ fn an_exhaustive_search_finds_nothing() {
 
 fn try_seeds(scenario: fn(Dice) -> World, usually: u64) {
     let (first, count) = (setting("SEED", 0), setting("SEEDS", usually));
-    let (mut failures, mut jobs) = (BTreeMap::new(), 0);
+    let mut failures: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+    let mut jobs = 0;
     for seed in first..first + count {
         let mut world = scenario(Dice::seeded(seed));
         while world.step() {}
         jobs += world.runs.iter().filter(|run| run.job.is_some()).count();
         if let Some(broken) = world.broken {
-            failures.entry(broken).or_insert(seed);
+            failures.entry(broken).or_default().push(seed);
         }
     }
     println!("{count} seeds, {jobs} jobs");
-    if let Some(seed) = failures.values().next() {
+    if let Some(seed) = failures.values().flatten().next() {
         trace(scenario(Dice::seeded(*seed)));
-        panic!("broken promises, and their first seeds: {failures:#?}");
+        panic!("broken promises, and their seeds: {failures:?}");
     }
 }
 

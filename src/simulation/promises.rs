@@ -35,6 +35,17 @@ impl World {
         }
     }
 
+    /// Returns whether the job of `other` counts for the due time of `run`. The store remembers only the
+    /// latest due time, so a run that begins late counts for that one.
+    fn serves(&self, other: &Run, run: &Run) -> bool {
+        let mut later_runs = self.runs.iter().filter(|later| later.round >= run.round);
+        let began_after = |later: &Run| match (later.job, other.job) {
+            (Some(theirs), Some(own)) => theirs.started < own.started,
+            _ => false,
+        };
+        run.is_served_by(other) || later_runs.any(began_after)
+    }
+
     fn state(&self, grant: &Grant) -> Option<State> {
         let row = self.memory.keys.get(&grant.key)?.get(&grant.slot)?;
         let (state, _) = row.state(self.memory.now)?;
@@ -128,7 +139,7 @@ impl World {
 
     pub(super) fn check_refusal(&mut self, id: usize, refusal: &Refusal) {
         let run = &self.runs[id];
-        let serving = || self.runs.iter().filter(|other| run.is_served_by(other));
+        let serving = || self.runs.iter().filter(|other| self.serves(other, run));
         let (promise, holds) = match refusal {
             Refusal::Skipped(SkipReason::Done { .. }, _) => (
                 "a job that is said to be done has succeeded",

@@ -96,8 +96,11 @@ impl Acquisition {
             return self.acquire_unless_marked(Some(slot), now);
         }
 
+        // Only the next attempt removes a row of our own, so that is worth one more.
+        let is_in_own_way = obstacles.iter().any(|row| self.stray_rows.is_own(row));
+        let allowed = self.retries.allowed_at_once(&self.wanted.terms) + u32::from(is_in_own_way);
         let refusals = self.retries.count_refusal();
-        if refusals <= self.retries.allowed_at_once(&self.wanted.terms) {
+        if refusals <= allowed {
             return self.acquire_unless_marked(free_slot, now);
         }
         if self.deadline().is_some_and(|moment| now >= moment) {

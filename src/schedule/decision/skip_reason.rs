@@ -116,7 +116,7 @@ impl ScheduledJob {
         None
     }
 
-    /// Finds a success that counts for this start. For an interval, only a `done` row can show one.
+    /// Finds a success that counts for this start.
     fn success(
         &self,
         start: &ScheduledStart,
@@ -128,7 +128,14 @@ impl ScheduledJob {
             .find(|row| row.state == State::Done && self.done_row_covers(start, row, waited));
 
         let next_in = match start.every {
-            Every::Interval(_) => done_row?.remaining,
+            Every::Interval(length) => match done_row {
+                Some(row) => row.remaining,
+                // A start that was suspended for a whole interval has outlasted the `done` row.
+                None if waited >= length && self.last_host().is_some() && self.age() < waited => {
+                    Duration::ZERO
+                }
+                None => return None,
+            },
             Every::Calendar(_) => {
                 if done_row.is_none() && !self.has_recorded_success(start) {
                     return None;
