@@ -12,8 +12,8 @@ use crate::support::{assert_promise, cleanup, soak};
 
 const DAYS: u64 = 3653;
 
-/// Runs before the new program's `init`, and after it. On a server only some runs trim.
-const RUNS: [usize; 2] = [1000, 300];
+/// How many runs it takes until some have trimmed the history. On a server, one in 16 does.
+const RUNS: usize = 150;
 
 /// The columns that all releases have.
 const QUERIES: [&str; 2] = [
@@ -54,9 +54,9 @@ pub(super) fn ten_years_of_history_stay(release: &str, kind: Kind) {
     // In the first releases this setting was for `gc` alone.
     let config = files.path().join("config.toml");
     fs::write(&config, "history-keep = \"30d\"\n").expect("a file");
-    let run_often = |runs: usize, stage: &str| {
+    let run_often = |stage: &str| {
         let before = rows().len();
-        for number in 0..runs {
+        for number in 0..RUNS {
             let mut run = store.call(new).args(["run", "-k", "k", "true"]);
             if number % 2 == 1 {
                 run = run.env("DBLOCK_CONFIG", &config);
@@ -70,15 +70,15 @@ pub(super) fn ten_years_of_history_stay(release: &str, kind: Kind) {
             "{lost} of {} rows are lost {stage}",
             stored.len()
         );
-        assert_eq!(left.len(), before + runs, "each run adds an entry");
+        assert_eq!(left.len(), before + RUNS, "each run adds an entry");
     };
-    run_often(RUNS[0], "before init");
+    run_often("before init");
     store.init(new);
-    run_often(RUNS[1], "after init");
+    run_often("after init");
     soak::report(&format!(
         "\n{release} on {kind:?}: all {} rows of ten years are there after {} runs",
         stored.len(),
-        RUNS[0] + RUNS[1]
+        2 * RUNS
     ));
 }
 
@@ -92,7 +92,7 @@ pub(super) fn a_new_store_is_still_trimmed(release: &str, kind: Kind) {
         notes.concat()
     };
     assert_eq!(copies().len(), 3);
-    for _ in 0..RUNS[0] {
+    for _ in 0..10 * RUNS {
         let run = store.call(Path::new(PROGRAM));
         run.args(["run", "-k", "k", "true"]).run().code(0).quiet();
         if copies().len() <= 1 {

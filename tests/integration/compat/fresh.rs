@@ -47,6 +47,12 @@ pub(super) enum Kind {
     ZooKeeper,
 }
 
+impl Kind {
+    pub(super) fn needs_init(self) -> bool {
+        matches!(self, Self::MariaDb | Self::MariaDbWithTls | Self::Postgres)
+    }
+}
+
 pub(super) enum Fresh {
     /// The lock file, which does not exist yet.
     Sqlite(PathBuf),
@@ -72,7 +78,7 @@ impl Fresh {
             Kind::Etcd => Self::Etcd(Etcd::start(&[])),
             Kind::ZooKeeper => Self::ZooKeeper(format!("locks_{}", fastrand::u64(..))),
         };
-        if matches!(store, Self::MariaDb(_) | Self::Postgres(_)) {
+        if kind.needs_init() {
             store.init(release);
         }
         if let Self::Postgres(database) = &store {

@@ -1,8 +1,8 @@
 //! Two hosts with different versions of dblock, and the store that they share.
 
-use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use std::{env, fs};
 
 use serde_json::Value;
 
@@ -19,10 +19,24 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
 /// Shared by all tests, because Java is slow to start.
 pub(super) static ZOOKEEPER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
 
+/// Returns the released commits, the oldest first.
+pub(super) fn releases() -> impl Iterator<Item = &'static str> {
+    include_str!("releases.txt").lines()
+}
+
 /// Returns the program of a released commit.
 pub(super) fn released(commit: &str) -> PathBuf {
     let cache = env::var_os("DBLOCK_TEST_RELEASES").expect("tests/compat names the programs");
     Path::new(&cache).join(commit)
+}
+
+/// Returns a directory for results that the tests of the next release can use. `tests/compat` empties
+/// it when the sources change.
+pub(super) fn results(name: &str) -> PathBuf {
+    let root = env::var_os("DBLOCK_TEST_RESULTS").expect("tests/compat names a directory");
+    let directory = Path::new(&root).join(name);
+    fs::create_dir_all(&directory).expect("a directory");
+    directory
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

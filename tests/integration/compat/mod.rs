@@ -1,7 +1,7 @@
 //! Released versions beside this one, on every store that both have.
 //!
 //! `tests/compat` builds the releases and runs these tests. A new release needs its
-//! commit there and in `corpus/mod.rs`, and a module here.
+//! commit in `releases.txt`, and a module here.
 
 mod corpus;
 mod cross;
@@ -24,6 +24,19 @@ macro_rules! beside {
             super::options::every_option_is_still_accepted($release);
         }
 
+        #[test]
+        #[ignore = "needs the released programs; run tests/compat"]
+        fn corpus() {
+            super::corpus::every_difference_is_listed($release);
+        }
+
+        on_stores!($release, [$($name: $store),+], $cases);
+    };
+}
+
+/// Generates these cases on each of these stores, and the cases that every release has.
+macro_rules! on_stores {
+    ($release:literal, [$($name:ident: $store:ident),+], $cases:tt) => {
         $(mod $name {
             cases!($release, $store, $cases);
             cases!($release, $store, [
@@ -126,9 +139,7 @@ macro_rules! beside_with_every_feature {
             [
                 sqlite: Sqlite,
                 mariadb: MariaDb,
-                row_lock: RowLock,
                 postgres: Postgres,
-                postgres_session_lock: SessionLock,
                 etcd: Etcd,
                 redis: Redis,
                 redis_quorum: RedisQuorum,
@@ -150,6 +161,17 @@ macro_rules! beside_with_every_feature {
                 state::cancelled_runs_cause_no_contradictions,
                 state::a_flapping_job_causes_no_contradictions,
                 stored::schedules_stay
+            ]
+        );
+        // These differ from `mariadb` and `postgres` in how they lock, and not in what they store.
+        on_stores!(
+            $release,
+            [row_lock: RowLock, postgres_session_lock: SessionLock],
+            [
+                cross::shared_holders_make_way_for_a_writer,
+                cross::waiters_of_both_versions_get_their_turn,
+                cross::a_script_is_stopped_by_force,
+                fleet::a_scheduled_job_runs_once
             ]
         );
         decade!(

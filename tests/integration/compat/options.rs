@@ -2,9 +2,11 @@
 //!
 //! The options come from the release's completions for bash, because its help hides some.
 
+use std::collections::BTreeSet;
+use std::fs;
 use std::path::Path;
 
-use super::hosts::released;
+use super::hosts::{released, results};
 use crate::support::dblock::{Dblock, Output, PROGRAM};
 use crate::support::outcome::status;
 use crate::support::soak;
@@ -22,7 +24,12 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
         .args(["completions", "bash"])
         .run()
         .code(0);
-    let lines = command_lines(&old, script.text(), "");
+    // What the new program has accepted beside another release needs no second try.
+    let memory = results("options").join("accepted");
+    let remembered = fs::read_to_string(&memory).unwrap_or_default();
+    let mut accepted: BTreeSet<&str> = remembered.lines().collect();
+    let is_valid = |line: &str| accepted.contains(line) || status(&help(&old, line)) == 0;
+    let lines = command_lines(&is_valid, script.text(), "");
     for known in ["run --wake=poll", "run -E=1", "config show --json"] {
         assert!(
             lines.iter().any(|line| line.trim() == known),
@@ -30,8 +37,12 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
         );
     }
     for line in &lines {
-        help(new, line).code(0);
+        if accepted.insert(line) {
+            help(new, line).code(0);
+        }
     }
+    let accepted: Vec<&str> = accepted.into_iter().collect();
+    fs::write(memory, accepted.join("\n")).expect("a file");
     soak::report(&format!(
         "\n{release}: all {} uses of options are accepted",
         lines.len()
@@ -46,8 +57,8 @@ fn help(program: &Path, line: &str) -> Output {
         .run()
 }
 
-/// Returns the uses of each option that `old` accepts, for a command and those below it.
-fn command_lines(old: &Path, script: &str, command: &str) -> Vec<String> {
+/// Returns the uses of each option that are valid, for a command and those below it.
+fn command_lines(is_valid: &dyn Fn(&str) -> bool, script: &str, command: &str) -> Vec<String> {
     let label = format!(" dblock{})\n", command.replace([' ', '-'], "__subcmd__"));
     let Some(section) = between(script, &label, "esac") else {
         // The last word is an argument, not a command, as in `completions bash`.
@@ -61,11 +72,11 @@ fn command_lines(old: &Path, script: &str, command: &str) -> Vec<String> {
             let uses = values(section, word)
                 .into_iter()
                 .map(|value| format!("{line}{value}"));
-            let uses: Vec<_> = uses.filter(|line| status(&help(old, line)) == 0).collect();
+            let uses: Vec<_> = uses.filter(|line| is_valid(line)).collect();
             assert!(!uses.is_empty(), "no sample fits {line}");
             lines.extend(uses);
         } else {
-            lines.extend(command_lines(old, script, &line));
+            lines.extend(command_lines(is_valid, script, &line));
         }
     }
     lines

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use wildmatch::WildMatch;
 
-use super::RELEASES;
+use crate::compat::hosts;
 
 /// The only reasons for which the behaviour of a release may change.
 const REASONS: [&str; 7] = [
@@ -45,7 +45,10 @@ impl Allowed {
                 let (releases, rest) = line.trim().split_once(' ').expect(line);
                 let (aspects, cases) = rest.trim().split_once(' ').expect(line);
                 for release in releases.split(',') {
-                    assert!(RELEASES.contains(&release), "unknown release: {line}");
+                    assert!(
+                        hosts::releases().any(|known| known == release),
+                        "unknown release: {line}"
+                    );
                     entries.push(Entry {
                         release: release.to_owned(),
                         aspects: aspects.split(',').map(str::to_owned).collect(),
@@ -65,13 +68,11 @@ impl Allowed {
         aspects.map(String::as_str).collect()
     }
 
-    /// Returns a complaint about each entry that covers none of these cases and releases.
-    pub(super) fn unused(&self, compared: &[(&str, &str)]) -> Vec<String> {
-        let is_used = |entry: &Entry| {
-            let mut pairs = compared.iter();
-            pairs.any(|(case, release)| entry.covers(case, release))
-        };
-        let unused = self.0.iter().filter(|entry| !is_used(entry));
+    /// Returns a complaint about each entry for a release that covers none of the compared cases.
+    pub(super) fn unused(&self, release: &str, compared: &[String]) -> Vec<String> {
+        let is_used = |entry: &Entry| compared.iter().any(|case| entry.cases.matches(case));
+        let entries = self.0.iter().filter(|entry| entry.release == release);
+        let unused = entries.filter(|entry| !is_used(entry));
         unused
             .map(|Entry { release, cases, .. }| {
                 format!("differences.txt lists {cases}, but {release} accepts no such case\n")

@@ -1,4 +1,4 @@
-//! Runs each case of a corpus with each release and with the new program, and compares.
+//! Runs each case of a corpus with a release and with the new program, and compares.
 //!
 //! | file | contents |
 //! |---|---|
@@ -7,31 +7,29 @@
 //! | `prelude.sh`, `weeks.sh`, `bin/job` | the commands that cases use |
 //! | `trial.rs` | runs one case with one program |
 //! | `rows.rs` | reads a store afterwards |
+//! | `shape.rs` | the fields of JSON output |
 
 mod allowed;
 mod case;
 mod rows;
+mod shape;
 mod trial;
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::{env, thread};
+use std::{env, fs, thread};
 
 use wildmatch::WildMatch;
 
 use super::fresh::Kind;
-use super::hosts::released;
+use super::hosts::{released, releases, results};
 use crate::support::dblock::PROGRAM;
 use crate::support::{assert_promise, soak};
 use allowed::Allowed;
 use case::Case;
 use trial::Trial;
-
-const RELEASES: [&str; 12] = [
-    "b7f870a", "19563c4", "71a80f3", "c54d5ca", "0bf6ab7", "31c9890", "a4cf7975", "f4ce1d65",
-    "864a5469", "84197564", "023e17b7", "fea1d7e0",
-];
 
 /// More than there are processors, because many cases wait for time to pass.
 const THREADS: usize = 8;
@@ -49,34 +47,31 @@ fn has_store(release: &str, kind: Kind) -> bool {
     }
 }
 
-/// The result of one case beside one release.
-struct Comparison<'case> {
-    case: &'case Case,
-    release: &'static str,
-    verdict: Verdict,
-}
-
 enum Verdict {
-    /// The release rejects this input, and so has promised nothing. Holds its output.
-    Refused(String),
+    /// The release lacks this store or rejects this input, and so has promised nothing.
+    NotCompared,
     Same,
     DiffersAsListed,
     Wrong(String),
 }
 
-impl Comparison<'_> {
-    fn counts(&self) -> bool {
-        !matches!(self.verdict, Verdict::Refused(_))
+/// Compares the release's trial of a case with the one that `try_new` returns.
+fn judge(
+    case: &Case,
+    release: &str,
+    allowed: &Allowed,
+    try_new: impl FnOnce() -> Trial,
+) -> Verdict {
+    if !has_store(release, case.store) {
+        return Verdict::NotCompared;
     }
-}
-
-fn judge(case: &Case, release: &str, program: &Path, allowed: &Allowed) -> Verdict {
     let old = released(release);
     let before = Trial::run(case, &old, &old);
     if before.is_refused() && !case.is_error {
-        return Verdict::Refused(before.transcript());
+        return Verdict::NotCompared;
     }
-    let after = Trial::run(case, &old, program);
+
+    let after = try_new();
     let differences = before.differences(&after);
     let found: BTreeSet<_> = differences.iter().map(|(aspect, _)| *aspect).collect();
     let listed = allowed.aspects(&case.name, release);
@@ -117,77 +112,65 @@ fn select(pattern: &str) -> Vec<Case> {
     cases
 }
 
-/// Returns a complaint about each case that no release accepts, since it tests nothing.
-fn untested(cases: &[Case], results: &[Comparison<'_>]) -> Vec<String> {
-    let complaint = |case: &Case| {
-        let mut text = format!("{} is refused by every release\n", case.name);
-        for result in results.iter().filter(|it| it.case.name == case.name) {
-            let Verdict::Refused(transcript) = &result.verdict else {
-                return None;
-            };
-            text.push_str(transcript);
-        }
-        Some(text)
-    };
-    cases.iter().filter_map(complaint).collect()
-}
-
-fn print_size(cases: &[Case], results: &[Comparison<'_>]) {
-    let errors = cases.iter().filter(|case| case.is_error).count();
-    let mut lines = vec![format!(
-        "\ncorpus: {} cases, {errors} of them deliberate errors",
-        cases.len()
-    )];
-    for release in RELEASES {
-        let own = || results.iter().filter(|it| it.release == release);
-        let compared = own().filter(|it| it.counts()).count();
-        let listed = own().filter(|it| matches!(it.verdict, Verdict::DiffersAsListed));
-        lines.push(format!(
-            "corpus: {compared} compared with {release}, {} differ as listed",
-            listed.count()
-        ));
+/// Runs a case with the new program, unless that has been done beside another release.
+fn shared_trial(case: &Case, release: &Path) -> Trial {
+    let run = || Trial::run(case, release, Path::new(PROGRAM));
+    if case.depends_on_release() {
+        return run();
     }
-    soak::report(&lines.join("\n"));
+
+    let mut hasher = DefaultHasher::new();
+    case.name.hash(&mut hasher);
+    let path = results("trials").join(hasher.finish().to_string());
+    let saved = fs::read(&path).ok();
+    let saved = saved.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    saved.unwrap_or_else(|| {
+        let trial = run();
+        fs::write(&path, serde_json::to_vec(&trial).expect("JSON")).expect("a file");
+        trial
+    })
 }
 
-#[test]
-#[ignore = "needs the released programs; run tests/compat"]
-fn every_difference_is_listed() {
+pub(super) fn every_difference_is_listed(release: &str) {
     let pattern = env::var("DBLOCK_TEST_CASES").unwrap_or_else(|_| "*".to_owned());
-    let cases = select(&pattern);
-    let allowed = Allowed::read(&data("differences.txt"));
-    let mut pairs: Vec<_> = cases
-        .iter()
-        .flat_map(|case| RELEASES.map(|release| (case, release)))
-        .filter(|(case, release)| has_store(release, case.store))
-        .collect();
+    let mut cases = select(&pattern);
     // The cases that set their own time limit are the long ones, so they start first.
-    pairs.sort_by_key(|(case, _)| !case.script.contains("LIMIT="));
-    let results = in_parallel(&pairs, |&(case, release)| {
-        let compare = || judge(case, release, Path::new(PROGRAM), &allowed);
-        // A stall, or a due time between the two trials, is unlikely to happen twice.
-        let verdict = match compare() {
-            Verdict::Wrong(_) => compare(),
+    cases.sort_by_key(|case| !case.script.contains("LIMIT="));
+    let allowed = Allowed::read(&data("differences.txt"));
+    let old = released(release);
+
+    let verdicts = in_parallel(&cases, |case| {
+        let verdict = match judge(case, release, &allowed, || shared_trial(case, &old)) {
+            // A stall, or a due time between the two trials, is unlikely to happen twice.
+            Verdict::Wrong(_) => judge(case, release, &allowed, || {
+                Trial::run(case, &old, Path::new(PROGRAM))
+            }),
             verdict => verdict,
         };
-        Comparison {
-            case,
-            release,
-            verdict,
-        }
+        (case.name.clone(), verdict)
     });
-    print_size(&cases, &results);
 
-    let mut problems = untested(&cases, &results);
-    problems.extend(results.iter().filter_map(|result| match &result.verdict {
-        Verdict::Wrong(text) => Some(text.clone()),
-        _ => None,
-    }));
-    if pattern == "*" {
-        let compared = results.iter().filter(|result| result.counts());
-        let compared: Vec<_> = compared.map(|it| (&*it.case.name, it.release)).collect();
-        problems.extend(allowed.unused(&compared));
+    let (mut compared, mut listed, mut problems) = (Vec::new(), 0, Vec::new());
+    for (name, verdict) in verdicts {
+        match verdict {
+            Verdict::NotCompared => continue,
+            Verdict::Same => {}
+            Verdict::DiffersAsListed => listed += 1,
+            Verdict::Wrong(text) => problems.push(text),
+        }
+        compared.push(name);
     }
+    soak::report(&format!(
+        "\ncorpus beside {release}: {} cases compared, of which {listed} differ as listed; \
+         {} not compared",
+        compared.len(),
+        cases.len() - compared.len()
+    ));
+    if pattern == "*" {
+        problems.extend(allowed.unused(release, &compared));
+        fs::write(results("compared").join(release), compared.join("\n")).expect("a file");
+    }
+
     problems.sort();
     assert_promise!(
         problems.is_empty(),
@@ -197,13 +180,27 @@ fn every_difference_is_listed() {
     );
 }
 
+/// A case that no release accepts tests nothing. Runs after the tests of all releases.
+#[test]
+#[ignore = "needs the released programs; run tests/compat"]
+fn each_case_is_compared_with_some_release() {
+    let read = |release| fs::read_to_string(results("compared").join(release)).expect(release);
+    let lists: Vec<String> = releases().map(read).collect();
+    let compared: BTreeSet<&str> = lists.iter().flat_map(|list| list.lines()).collect();
+
+    let mut names: Vec<String> = select("*").into_iter().map(|case| case.name).collect();
+    names.retain(|name| !compared.contains(name.as_str()));
+    assert!(names.is_empty(), "every release refuses {names:#?}");
+}
+
 /// Tests the test: `71a80f3` broke each of these cases, and stands in for the new program.
 #[test]
 #[ignore = "needs the released programs; run tests/compat"]
 fn known_breaks_are_found() {
     let allowed = Allowed::read(&data("differences.txt"));
     let missed = in_parallel(&select("breaks/*"), |case| {
-        match judge(case, "19563c4", &released("71a80f3"), &allowed) {
+        let try_new = || Trial::run(case, &released("19563c4"), &released("71a80f3"));
+        match judge(case, "19563c4", &allowed, try_new) {
             Verdict::Wrong(text) => {
                 soak::report(&format!("71a80f3: {}", text.lines().next()?));
                 None

@@ -5,8 +5,10 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::case::Case;
-use super::{data, rows};
+use super::{data, rows, shape};
 use crate::compat::fresh::Fresh;
 use crate::support::{PASSWORD, cleanup, wait};
 
@@ -20,6 +22,7 @@ const LIMIT: Duration = Duration::from_secs(180);
 const NOTICEABLE: Duration = Duration::from_millis(2500);
 
 /// One call of dblock in a case.
+#[derive(Deserialize, Serialize)]
 struct Call {
     status: i32,
     took: Duration,
@@ -27,6 +30,7 @@ struct Call {
     stderr: String,
 }
 
+#[derive(Deserialize, Serialize)]
 pub(super) struct Trial {
     calls: Vec<Call>,
     /// What jobs and hooks have recorded, and the case's own notes.
@@ -119,6 +123,15 @@ impl Trial {
                 found.push((aspect, describe(aspect, before, after)));
             }
         }
+
+        let calls = self.calls.iter().zip(&new.calls);
+        let lost: Vec<_> = calls
+            .flat_map(|(before, after)| shape::lost_fields(&before.stdout, &after.stdout))
+            .collect();
+        if !lost.is_empty() {
+            found.push(("json", format!("  json: no longer has {lost:?}\n")));
+        }
+
         let mut times = self
             .calls
             .iter()
