@@ -63,7 +63,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the 
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, give up after N failed runs per due time; default: every host tries' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l success-exit -d 'Exit statuses that count as a success besides 0, such as 1,24' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-mode -d 'Which processes of the job get a request to stop; SIGKILL always goes to all' -r -f -a "all\t'All at once, as a shell script needs it'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-mode -d 'Which of the job\'s processes are asked to stop; SIGKILL always goes to all' -r -f -a "all\t'All at once, which is what a shell script needs'
 mixed\t'The first process, and the others once that has ended: for a program that stops its own children'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l timeout -d 'Stop the job if it takes longer than D, and exit with status 124' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l leftovers -d 'What to do with processes left in the job\'s process group when its first process ends' -r -f -a "wait\t'Keep the lock until they end'
@@ -94,7 +94,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'For
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not run if a higher N has already started under this key, and exit with status 79' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --tries, --at-most-once and the latest start of --wait'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run' -r -f -a "manual\t'A person: say at once why the job does not run, and ignore --tries, --at-most-once and the start deadline set by --wait'
 scheduled\t'A scheduler, even in a terminal: print only problems, and obey all limits'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l prefer -d 'With --every, let these hosts ask for the lock first, in this order; also DBLOCK_PREFER' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy; the default except with --once or --service; an error with --every'
@@ -142,7 +142,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l connect-timeou
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l while-pid -d 'Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l on-lost -d 'With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l on-lost -d 'With --while-pid, run CMD with /bin/sh instead of sending SIGTERM, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy; the default except with --once or --service; an error with --every'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
@@ -354,7 +354,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l qui
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l wait -d 'Then wait until no job holds the keys any more; after D, exit with 75, and the block stays' -r -f
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l wait -d 'Then wait until no job holds the keys any more; after D, exit with 75 but keep the block' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to anyone who requests the key' -r -f
@@ -425,7 +425,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l server-public-k
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting, logging in and getting an answer, such as the grant of a lock; default: 5s' -r -f
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Has no effect: nothing is asked'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Has no effect: this command never prompts'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Do not report a busy key or a successful check'
@@ -537,7 +537,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_su
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l prefix -d 'Begin each new key with this, so that two groups of hosts can share a store' -r -f
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l format -d 'Kind of crontab; default: by its place and its lines' -r -f -a "user\t'A user\'s crontab, for Debian\'s cron or cronie'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l format -d 'Kind of crontab; default: detected from its location and contents' -r -f -a "user\t'A user\'s crontab, for Debian\'s cron or cronie'
 system\t'With a user before each command, as in /etc/cron.d'
 busybox\t'A user\'s crontab, for the crond of busybox, as on Alpine'"
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r -f
@@ -559,11 +559,11 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeou
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l install -d 'Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s y -l yes -d 'With --install, put each job where proposed, without asking; adds no alerts and no other extras'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print the mistakes, and exit with 1 if there are any; also warn about doubtful lines'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s y -l yes -d 'With --install, accept the suggestion for each job without asking; adds no alerts or other extras'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print the mistakes, and exit with 1 if there are any; also warn about suspicious lines'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l strict -d 'With --check, treat warnings as mistakes'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l undo -d 'Remove dblock from the converted lines'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l declare -d 'Also tell the store to expect the jobs, so that one which never starts is reported'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l declare -d 'Also tell the store to expect the jobs, so that a job that never starts is reported'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s q -l quiet -d 'Do not report a busy key or a successful check'

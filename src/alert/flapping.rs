@@ -52,6 +52,6 @@ pub(super) fn alternates(entry: &LedgerEntry, kind: DiagnosisKind, now: StoreTim
 pub(super) fn describe(entry: &LedgerEntry) -> String {
     let needed = rough(entry.stability_needed());
     format!(
-        "the problem comes and goes, so it counts as over only after {needed} without a recurrence"
+        "the problem comes and goes, so it is considered over only after {needed} without a recurrence"
     )
 }

@@ -624,7 +624,7 @@ fn a_host_is_not_said_to_have_died_until_its_lease_has_expired() {
     // The release has overtaken the report of the end.
     fleet.start(0, "web-2");
     fleet.release(0);
-    fleet.assert_says(&["web-2 started it at", "has not reported its end"]);
+    fleet.assert_says(&["web-2 started it at", "has not reported an exit"]);
 
     fleet.start(0, "web-3");
     fleet.lose_host(0);

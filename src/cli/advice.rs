@@ -41,14 +41,28 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "log logs output tail why errors failures",
-        answer: "'history' shows past runs, and 'status KEY' how the last one has ended",
+        answer: "'history' shows past runs, and 'status KEY' shows how the last one ended",
         task: Some("Why did it fail?"),
     },
     Intent {
-        words: "retry re-try retrie retries rerun re-run restart redo repeat replay requeue again \
+        words: "retry re-try retrie retries rerun re-run redo repeat replay requeue again \
                 trigger run-now runnow backfill",
         answer: "'status KEY' shows how to run a failed job again",
         task: Some("Run it again"),
+    },
+    Intent {
+        words: "restart",
+        answer: "a service ('run --service') is restarted by its service manager; for a job, \
+                 'status KEY' shows how to run it again",
+        task: Some("Run it again"),
+    },
+    Intent {
+        words: "service services daemon worker",
+        answer: concat!(
+            "'run --service' runs a service on one host, and its service manager restarts it; see ",
+            guide!("services")
+        ),
+        task: None,
     },
     Intent {
         words: "stop kill cancel abort terminate interrupt halt revoke",
@@ -67,7 +81,7 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "ack acknowledge dismiss clear reset close",
-        answer: "'resolve KEY' ends a problem that you have dealt with, and runs nothing",
+        answer: "'resolve KEY' clears a problem that you have dealt with; it doesn't run the job",
         task: Some("Say that you have dealt with it"),
     },
     Intent {
@@ -78,7 +92,7 @@ const INTENTS: &[Intent] = &[
     },
     Intent {
         words: "drain cordon uncordon reboot shutdown evacuate",
-        answer: "stop new starts on that host, and wait until it has no dblock process left",
+        answer: "stop starting jobs on that host, and wait for its dblock processes to exit",
         task: Some("Reboot one host"),
     },
     Intent {
@@ -127,12 +141,23 @@ fn with_task(answer: &str, task: &str) -> String {
     format!("{answer}; see \"{task}\" in {}", guide!("tasks"))
 }
 
+/// Returns whether `word` may be a misspelling or a part of the name `known`, and not another word.
+pub(crate) fn resembles(word: &str, known: &str) -> bool {
+    let bare = |name: &str| name.trim_start_matches('-').to_lowercase();
+    let (word, known) = (bare(word), bare(known));
+
+    let is_part = |part: &str, whole: &str| part.len() >= 3 && whole.contains(part);
+    let typos = strsim::damerau_levenshtein(&word, &known);
+    typos <= 1 + known.len() / 6 || is_part(&word, &known) || is_part(&known, &word)
+}
+
 /// Returns whether a command that is spelt like a word may be suggested for it. One that changes
 /// something has to be a plain typo away: `retry` resembles `retire`, which does the opposite.
 pub(crate) fn may_be_suggested(command: &str, word: &str) -> bool {
-    let is_harmless = HARMLESS.split(' ').any(|name| name == command);
-    let typos = strsim::damerau_levenshtein(command, &word.to_lowercase());
-    is_harmless || typos <= 1 + command.len() / 8
+    if HARMLESS.split(' ').any(|name| name == command) {
+        return resembles(word, command);
+    }
+    strsim::damerau_levenshtein(command, &word.to_lowercase()) <= 1 + command.len() / 8
 }
 
 /// Suggests a correction, if the user's intent can be guessed. `command` is

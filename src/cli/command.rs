@@ -79,7 +79,7 @@ pub(crate) enum Invocation {
     /// The current holder keeps the key. Everyone else finds it busy, with the
     /// reason, until 'dblock unblock' or the end of --for. Run it again to change
     /// the reason or the duration. A block with --for is planned maintenance, for which
-    /// 'dblock alert' pages nobody.
+    /// 'dblock alert' doesn't page anyone.
     Block(WithPattern<BlockOptions>),
     /// Let a blocked job start again
     Unblock(WithPattern<KeyOnlyArgs>),
@@ -122,14 +122,14 @@ pub(crate) enum Invocation {
     Crontab(CrontabArgs),
     /// Report what has gone wrong or recovered since the last message
     ///
-    /// Put the same line into the crontab of every host: one of them prints each change, and cron
+    /// Add the same line to every host's crontab: one of them prints each change, and cron
     /// mails it. It prints nothing while nothing changes, and a reminder after a day.
     #[command(display_order = 7)] // It is listed before `metrics`.
     Alert(AlertArgs),
     /// Say that you have dealt with a job's problem
     ///
     /// Clears the current problem of a job that has failed, died or been missed, or is held back by a
-    /// block. It runs nothing, and hosts that still wait for that due time run nothing. The next due
+    /// block. The job is not run, even by hosts still waiting for that due time. The next due
     /// time is expected as before.
     #[command(display_order = 10)] // It is listed before `retire`.
     Resolve(WithPattern<ResolveArgs>),

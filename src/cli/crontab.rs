@@ -13,10 +13,10 @@ pub(crate) struct CrontabArgs {
     /// Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs
     #[arg(long, conflicts_with = "check")]
     pub install: bool,
-    /// With --install, put each job where proposed, without asking; adds no alerts and no other extras
+    /// With --install, accept the suggestion for each job without asking; adds no alerts or other extras
     #[arg(short, long, requires = "install", conflicts_with = "check")]
     pub yes: bool,
-    /// Print the mistakes, and exit with 1 if there are any; also warn about doubtful lines
+    /// Print the mistakes, and exit with 1 if there are any; also warn about suspicious lines
     #[arg(long, conflicts_with_all = ["undo", "declare", "prefix"])]
     pub check: bool,
     /// With --check, treat warnings as mistakes
@@ -25,13 +25,13 @@ pub(crate) struct CrontabArgs {
     /// Remove dblock from the converted lines
     #[arg(long, conflicts_with = "declare")]
     pub undo: bool,
-    /// Also tell the store to expect the jobs, so that one which never starts is reported
+    /// Also tell the store to expect the jobs, so that a job that never starts is reported
     #[arg(long)]
     pub declare: bool,
     /// Begin each new key with this, so that two groups of hosts can share a store
     #[arg(long, value_name = "TEXT", value_parser = prefix)]
     pub prefix: Option<String>,
-    /// Kind of crontab; default: by its place and its lines
+    /// Kind of crontab; default: detected from its location and contents
     #[arg(long, value_name = "KIND", value_enum)]
     pub format: Option<CrontabFormat>,
     #[command(flatten)]
@@ -53,7 +53,9 @@ fn prefix(text: &str) -> Result<String, &'static str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:".contains(c);
     let begins_well = text.starts_with(|c: char| c.is_ascii_alphanumeric());
     if !begins_well || !text.chars().all(is_plain) || text.len() > 100 {
-        return Err("must begin with a letter or digit, and have at most 100 of those and -_./:");
+        return Err(
+            "must be at most 100 letters, digits or -_./: and begin with a letter or digit",
+        );
     }
 
     let lacks_separator = text.ends_with(|c: char| c.is_ascii_alphanumeric());

@@ -78,7 +78,7 @@ pub(crate) struct AcquireOptions {
     /// Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$
     #[arg(long, value_name = "PID", value_parser = process_id, help_heading = "Lock")]
     pub while_pid: Option<i32>,
-    /// With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s
+    /// With --while-pid, run CMD with /bin/sh instead of sending SIGTERM, for at most 10s
     #[arg(
         long,
         value_name = "CMD",

@@ -64,7 +64,7 @@ pub struct BlockArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct BlockOptions {
-    /// Then wait until no job holds the keys any more; after D, exit with 75, and the block stays
+    /// Then wait until no job holds the keys any more; after D, exit with 75 but keep the block
     #[arg(long, value_name = "D", value_parser = up_to_a_month, display_order = 4)]
     pub wait: Option<Duration>,
     #[command(flatten)]
@@ -87,7 +87,7 @@ pub(crate) struct WithPattern<A: Args> {
 pub struct RetireArgs {
     #[command(flatten)]
     pub key: KeyArgs,
-    /// Has no effect: nothing is asked
+    /// Has no effect: this command never prompts
     #[arg(short, long, hide = true)]
     pub yes: bool,
     #[command(flatten)]

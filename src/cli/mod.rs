@@ -34,7 +34,7 @@ mod units;
 pub(crate) mod values;
 
 pub use advice::advice;
-pub(crate) use advice::may_be_suggested;
+pub(crate) use advice::{may_be_suggested, resembles};
 pub(crate) use alert::AlertArgs;
 pub use command::command;
 pub(crate) use command::{Invocation, command_for};

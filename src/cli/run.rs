@@ -34,7 +34,7 @@ pub(crate) struct RunOptions {
     pub lock: LockArgs,
     /// Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval
     ///
-    /// SUN#1 is the first Sunday of a month, and the day L its last. Most calendar events of
+    /// SUN#1 is the first Sunday of a month, and L is its last day. Most calendar events of
     /// systemd work too.
     #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
         conflicts_with_all = ["once_per", "no_wait", "slots", "slot_by", "reentrant"])]
@@ -48,7 +48,7 @@ pub(crate) struct RunOptions {
     /// Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
     pub kill_after: Option<Duration>,
-    /// Which processes of the job get a request to stop; SIGKILL always goes to all
+    /// Which of the job's processes are asked to stop; SIGKILL always goes to all
     #[arg(long, value_name = "HOW", value_enum, default_value_t = KillModeArg::All, help_heading = "Job")]
     pub kill_mode: KillModeArg,
     /// Stop the job if it takes longer than D, and exit with status 124
@@ -168,7 +168,7 @@ impl RunOptions {
         let lacks_latest_start = matches!(self.lock.wait, Some(None | Some(Duration::ZERO)));
         if self.every.is_some() && lacks_latest_start {
             return Some(
-                "--every cannot be used with a --wait that has no length; --wait 2h starts the job \
+                "with --every, --wait needs a duration above 0; --wait 2h starts the job \
                  up to two hours after its due time",
             );
         }
@@ -189,7 +189,7 @@ pub enum LeftoversArg {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum KillModeArg {
-    /// All at once, as a shell script needs it
+    /// All at once, which is what a shell script needs
     All,
     /// The first process, and the others once that has ended: for a program that stops its own children
     Mixed,
@@ -197,15 +197,16 @@ pub(crate) enum KillModeArg {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum TriggerArg {
-    /// A person: say at once why the job does not run, and ignore --tries, --at-most-once and the latest start of --wait
+    /// A person: say at once why the job does not run, and ignore --tries, --at-most-once and the start deadline set by --wait
     Manual,
     /// A scheduler, even in a terminal: print only problems, and obey all limits
     Scheduled,
 }
 
 fn order(text: &str) -> Result<u64, &'static str> {
-    text.parse()
-        .map_err(|_| "must be a whole number that rises with each build, such as its run number")
+    text.parse().map_err(
+        |_| "must be a whole number that increases with each build, such as its run number",
+    )
 }
 
 #[cfg(test)]

@@ -94,7 +94,7 @@ impl StrayWord {
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
         match self {
             Self::AfterSwitch { switch, word } if is_yes_or_no(word) => Some(format!(
-                "{switch} takes no value: remove that word if it means yes, and both if it \
+                "{switch} takes no value: remove that word if it means yes, or both words if it \
                  means no"
             )),
             Self::AfterSwitch { .. } => None,

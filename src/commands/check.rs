@@ -103,8 +103,8 @@ fn held(
 
 fn why_not_held(key: &Key, cause: NotHeld) -> String {
     match cause {
-        NotHeld::Gone => format!("\"{key}\" is not held: the dblock that held it has ended"),
-        NotHeld::Expired => format!("\"{key}\" has expired: its dblock did not renew it in time"),
+        NotHeld::Gone => format!("\"{key}\" is not held: its dblock process has exited"),
+        NotHeld::Expired => format!("\"{key}\" has expired: dblock did not renew it in time"),
         NotHeld::Lost => format!("\"{key}\" was lost, and its job is being stopped"),
         NotHeld::Over => format!("\"{key}\" was released: the run is over"),
     }

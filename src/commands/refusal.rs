@@ -104,7 +104,7 @@ impl Refused {
         };
         Self {
             kind,
-            advice: format!("; '{}' forgets that", on_key("retire", &mark.key)),
+            advice: format!("; '{}' resets this", on_key("retire", &mark.key)),
             ..Self::error(exit, output::sentences::marked(mark))
         }
     }

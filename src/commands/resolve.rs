@@ -64,7 +64,7 @@ fn resolve_all(mut session: Session, pattern: &str, args: &ResolveArgs) -> Resul
     }
     if keys.is_empty() && running.is_empty() {
         console.warn(&format_args!(
-            "no key that matches '{pattern}' has anything to resolve"
+            "no key matching '{pattern}' has anything to resolve"
         ));
         return Ok(Status::NotHeld.into());
     }
@@ -107,7 +107,7 @@ fn question(overview: &Overview, keys: &[&Key]) -> String {
     }
 
     format!(
-        "These jobs will count as dealt with, and not run before they are due again:\n{lines}Resolve them?"
+        "These jobs will be marked as resolved, and won't run until they are next due:\n{lines}Resolve them?"
     )
 }
 

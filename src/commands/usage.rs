@@ -103,6 +103,10 @@ fn similar_names(error: &clap::Error, kind: ContextKind, noun: &str) -> Option<S
     };
     if let Some(word) = error.get(ContextKind::InvalidSubcommand) {
         names.retain(|name| cli::may_be_suggested(name, &word.to_string()));
+    } else if let (ContextKind::SuggestedArg, Some(word)) =
+        (kind, error.get(ContextKind::InvalidArg))
+    {
+        names.retain(|name| cli::resembles(&word.to_string(), name));
     }
 
     match &names[..] {

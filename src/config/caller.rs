@@ -187,7 +187,7 @@ pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
         None => Vec::new(),
         Some(text) if text.len() > HELD_MAX => {
             return Err(ConfigError::Config(format!(
-                "jobs are nested too deeply: DBLOCK_HELD has more than {HELD_MAX} bytes"
+                "jobs are nested too deeply: DBLOCK_HELD is longer than {HELD_MAX} bytes"
             )));
         }
         Some(text) => text

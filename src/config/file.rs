@@ -373,6 +373,13 @@ impl ConfigFile {
                     }
                 }
                 ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
+                (name, DeValue::Table(_)) => {
+                    let why = format!(
+                        "there is no section [{name}]; the sections are [run] and [[key]], and all \
+                         other settings go above them"
+                    );
+                    return Err(source.error(offset, &why));
+                }
                 _ => file.entries.push(source.entry((name, value))?.checked()?),
             }
         }

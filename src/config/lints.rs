@@ -11,6 +11,7 @@ use super::settings::is_ambiguous;
 use crate::cli::values::takes_duration;
 use crate::durations::{advice_on_months, lacks_unit};
 use crate::store::{Address, Field, Login, Secret};
+use crate::system::files::expand_home;
 use crate::url::{self, UrlParts};
 
 /// Returns advice about the whole configuration file, whichever keys it concerns.
@@ -46,10 +47,10 @@ pub(super) fn duration(name: &str, text: &str) -> Option<String> {
             "{text} has no unit, so neither runs nor gc delete any history: write {text}d for days, or {text}s for seconds"
         )),
         "history-keep" if lacks_unit(text) => Some(format!(
-            "{text} counts in seconds for gc, and runs delete no history: write {text}d for days, or {text}s for seconds"
+            "{text} is read as seconds for gc, and runs delete no history: write {text}d for days, or {text}s for seconds"
         )),
         "keep" if lacks_unit(text) => Some(format!(
-            "{text} counts in seconds: write {text}d for days, or {text}s for seconds"
+            "{text} is read as seconds: write {text}d for days, or {text}s for seconds"
         )),
         _ => advice_on_months(text),
     }
@@ -65,6 +66,24 @@ pub(super) fn password(address: &Address) -> Option<String> {
     let origin = address.fields.origin(Field::Password)?;
     let oddity = Secret::new(text.to_owned()).oddity()?;
     Some(format!("the password ({origin}) {oddity}"))
+}
+
+/// Returns advice if the password is the path of a file. It does not quote the path, which may be a
+/// password after all.
+pub(super) fn path_as_password(address: &Address) -> Option<String> {
+    let (text, origin) = address.fields.with_origin(Field::Password)?;
+    let path = expand_home(Path::new(text));
+    let remedy = match origin {
+        "DBLOCK_PASSWORD" => "DBLOCK_PASSWORD_FILE",
+        _ => "the setting password-file",
+    };
+
+    (path.is_absolute() && path.is_file()).then(|| {
+        format!(
+            "the password ({origin}) is the path of a file; to read the password from that file, \
+             use {remedy} instead"
+        )
+    })
 }
 
 /// Checks the URL of a server. The advice quotes nothing, because any part may be a password.

@@ -76,7 +76,7 @@ fn run_command(
         Ok(output) => output,
         Err(CaptureError::TimedOut) => {
             let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));
-            let what = format!("took over {limit}; {remedy}");
+            let what = format!("took longer than {limit}; {remedy}");
             return Err(StoreError::Unreachable(message(&what)));
         }
         Err(CaptureError::Failed(why)) => {

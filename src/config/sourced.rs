@@ -29,8 +29,8 @@ pub(super) fn not_utf8(name: impl Display) -> ConfigError {
 pub(super) fn nearest<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {
     let (nearest, _) = known
         .iter()
+        .filter(|known| crate::cli::resembles(name, known))
         .map(|known| (known, strsim::normalized_damerau_levenshtein(known, name)))
-        .filter(|(_, likeness)| *likeness > 0.4)
         .max_by(|(_, a), (_, b)| a.total_cmp(b))?;
     Some(nearest)
 }

@@ -200,10 +200,13 @@ impl Sources {
         };
 
         let mut warnings = merged.warnings.clone();
-        if let Some(path) = &merged.password_file {
-            warnings.extend(secret::warning(path));
-        }
         let mut advice = merged.advice.clone();
+        // If the password is really a path, it would not help to hide it.
+        let mistaken_path = lints::path_as_password(&address);
+        match merged.password_file.as_deref().and_then(secret::warning) {
+            Some(exposure) => warnings.push(mistaken_path.unwrap_or(exposure)),
+            None => advice.extend(mistaken_path),
+        }
         if merged.password_command.is_none() {
             advice.extend(lints::password(&address));
         }

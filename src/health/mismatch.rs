@@ -84,15 +84,15 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, Step) {
                 rough(*interval),
                 list_times(runs, now)
             );
-            let step = "make --every say what the scheduler does, or have the scheduler start it less often; \
-                        an interval skips a start only within its first half";
+            let step = "make --every match the scheduler, or have the scheduler start it less often; \
+                        a run is skipped only in the first half of the interval";
             (problem, Step::without_grace(step))
         }
         Mismatch::Jobs(jobs) => {
             let [ran, dropped] = describe_jobs(jobs);
             let mut step = "if both have to run, give each job its own --key".to_owned();
             if jobs[0].schema != jobs[1].schema {
-                step += " or database: a schema in the URL separates no locks";
+                step += " or database: a schema in the URL does not separate locks";
             }
             let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
             (problem, Step::without_grace(step))
@@ -144,8 +144,8 @@ fn list_times(moments: &[HostTime], now: HostTime) -> String {
 fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>) -> Step {
     let Some(delay) = delay else {
         return Step::without_grace(
-            "make --every say what the scheduler does; or start the job at the same times on all \
-             hosts, and give --every these as a cron expression",
+            "make --every match the scheduler; or start the job at the same times on all \
+             hosts, and put those times in --every as a cron expression",
         );
     };
 
@@ -160,11 +160,13 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
     let may_be_late = (60..20 * 3600).contains(&delay.as_secs());
     let is_only_late = are_late && may_be_late;
     if !is_only_late {
-        steps.push("make --every say what the scheduler does".to_owned());
+        steps.push("make --every match the scheduler".to_owned());
     }
     if may_be_late {
         let grace = rounded_up(delay);
-        steps.push(format!("if starts may be this late, add --grace {grace}"));
+        steps.push(format!(
+            "if the job may start this late, add --grace {grace}"
+        ));
     }
 
     Step {
@@ -214,7 +216,7 @@ pub(crate) fn dropped(
 fn describe_jobs([first, second]: &[JobIdentity; 2]) -> [String; 2] {
     let look_alike = shown_command(&first.command) == shown_command(&second.command);
     let other = if look_alike && first.schema == second.schema {
-        format!("one with another ending (on {})", second.host)
+        format!("one that ends differently (on {})", second.host)
     } else {
         describe_job(second)
     };

@@ -131,7 +131,7 @@ fn describe(facts: Facts<'_>, service: &Service, run: &ServiceRun) -> String {
             return format!("it last ran on {host}, which then died or could not reach the store");
         }
         let start = facts.time(run.started_at);
-        return format!("{host} started it at {start}, and has not reported its end");
+        return format!("{host} started it at {start}, and has not reported an exit");
     };
 
     let until = facts.time(*ended_at);

@@ -184,7 +184,7 @@ pub struct Ttl(Duration);
 
 /// The error for a TTL that is out of range.
 #[derive(Debug, Error, PartialEq, Eq)]
-#[error("a TTL is at least 1s and at most 30d")]
+#[error("a TTL must be at least 1s and at most 30d")]
 pub struct TtlError;
 
 impl Ttl {

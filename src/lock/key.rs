@@ -25,15 +25,15 @@ pub enum KeyError {
     #[error("a key must not be empty")]
     Empty,
     /// The text is longer than [`KEY_MAX_BYTES`]. Contains its length in bytes.
-    #[error("a key has at most {KEY_MAX_BYTES} bytes of UTF-8, this one has {0}")]
+    #[error("a key is limited to {KEY_MAX_BYTES} bytes of UTF-8; this one has {0}")]
     TooLong(usize),
     /// The text has a control character at this byte offset.
     #[error(
-        "a key must not contain control characters, such as a Windows line end (there is one at byte {0})"
+        "a key must not contain control characters, such as a Windows line ending (there is one at byte {0})"
     )]
     Control(usize),
     /// The text starts or ends with white space.
-    #[error("a key must not start or end with a blank")]
+    #[error("a key must not start or end with whitespace")]
     Blank,
 }
 

@@ -30,7 +30,7 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
         Outcome::NotStarted(fault) => without_passwords(&fault.text),
         Outcome::Unseen => format!("the job under \"{key}\" ended, but its exit status is unknown"),
         Outcome::Unproven(why) => {
-            format!("the lease on \"{key}\" could not be confirmed, no job was started: {why}")
+            format!("the lease on \"{key}\" could not be confirmed, so no job was started: {why}")
         }
     })
 }

@@ -28,7 +28,7 @@ pub(crate) fn skipped(
             let next = match start.every {
                 Every::Calendar(_) => moment_in_zone(start.next, now),
                 Every::Interval(length) => format!(
-                    "{} (a start after {} runs it)",
+                    "{} (it runs if started after {})",
                     after(*next_in),
                     after(next_in.saturating_sub(length / 2))
                 ),

@@ -76,11 +76,11 @@ impl Capabilities {
                 let nearest = ttl.get().max(shortest).min(longest);
                 let suggestion = format_duration(nearest).to_string().replace(' ', "");
                 Some(format!(
-                    "{option}: {own} supports leases of {} to {}, not of {}; \
+                    "{option}: {} is outside the range that {own} supports, {} to {}; \
                      write {option} {suggestion}",
+                    format_duration(ttl.get()),
                     format_duration(shortest),
-                    format_duration(longest),
-                    format_duration(ttl.get())
+                    format_duration(longest)
                 ))
             }
             Requirement::Feature(_) | Requirement::Ttl(_) => None,
@@ -164,7 +164,9 @@ mod tests {
         assert_eq!(refusal(&plain, "--ttl", ttl(40)), None);
         assert_eq!(
             refusal(&plain, "--ttl", ttl(600)).as_deref(),
-            Some("--ttl: ZooKeeper supports leases of 4s to 40s, not of 10m; write --ttl 40s")
+            Some(
+                "--ttl: 10m is outside the range that ZooKeeper supports, 4s to 40s; write --ttl 40s"
+            )
         );
         assert_eq!(
             Feature::Sql.needs_one_of(&[]),

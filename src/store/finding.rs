@@ -107,10 +107,10 @@ impl Finding {
     /// Judges the size of a cluster that works while more than half of its voters do.
     pub(super) fn of_voters(check: &'static str, voters: usize) -> Self {
         let remedy = "run three or five voting servers";
-        let few = "while one server is down, no job starts, and jobs that run are killed when \
+        let few = "while one server is down, no job starts, and running jobs are killed when \
                    their leases end";
-        let even = "an even number survives no more failures than one server less, and a split \
-                    into halves stops all jobs";
+        let even = "an even number of servers is no safer than one fewer, and a 50/50 network \
+                    split stops all jobs";
         Self::fine(check, format!("{voters} voting"))
             .warn_if(voters < 3, few, remedy)
             .warn_if(voters.is_multiple_of(2), even, remedy)

@@ -28,9 +28,9 @@ impl Secret {
         if text.is_empty() {
             Some("is empty")
         } else if text.ends_with(['\r', '\n']) {
-            Some("ends with a line end, which is part of it")
+            Some("ends with a newline, which is part of it")
         } else if text.trim() != text {
-            Some("begins or ends with a blank, which is part of it")
+            Some("begins or ends with whitespace, which is part of it")
         } else if is_quoted('"') || is_quoted('\'') {
             Some("has quotes around it, which are part of it")
         } else {
@@ -66,9 +66,9 @@ mod tests {
         }
         for (text, word) in [
             ("", "empty"),
-            ("p\n", "line end"),
-            ("p\r\n", "line end"),
-            (" p", "blank"),
+            ("p\n", "newline"),
+            ("p\r\n", "newline"),
+            (" p", "whitespace"),
             ("\"p\"", "quotes"),
             ("'p'", "quotes"),
         ] {

@@ -218,6 +218,11 @@ fn likely_mistakes_are_answered_with_the_right_command() {
         ("logs", "'history'"),
         ("retry k", "\"Run it again\""),
         ("RERUN k", "\"Run it again\""),
+        ("service", "'run --service'"),
+        ("help services", "its service manager restarts it"),
+        ("restart worker", "restarted by its service manager"),
+        ("run -k k --timout 1s true", "'--timeout'"),
+        ("run -k k --keep true", "'--keep-output'"),
         ("stop k", "force-release KEY"),
         ("kill k", "\"Stop a job\""),
         ("pause k", "'block KEY'"),
@@ -242,6 +247,32 @@ fn likely_mistakes_are_answered_with_the_right_command() {
     assert!(!printed.contains("put --"), "{printed}");
     let alone = configured().run().code(64).stdout("");
     alone.says(&["dblock run --key", "dblock status", "dblock alert"]);
+}
+
+#[test]
+fn the_hint_about_services_leads_to_a_running_service() {
+    let store = crate::support::store::TestStore::embedded();
+    let hint = store.dblock().arg("service").run().code(64);
+    let command = hint.stderr_text().split('\'').nth(3).expect("a command");
+
+    let service = store.dblock().args(command.split(' ')).args(["-k", "k"]);
+    let _running = service.hold("exec sleep 60");
+    crate::support::wait::until("the service to show", || {
+        let status = store.dblock().args(["status", "--json"]).run().json();
+        crate::support::wait::check(status[0]["kind"] == "service", status.to_string())
+    });
+}
+
+#[test]
+fn another_word_is_not_taken_for_a_typo() {
+    for line in [
+        "run -k k --restart true",
+        "run -k k --retry=3 true",
+        "metal",
+    ] {
+        let output = configured().args(line.split(' ')).run().code(64);
+        assert!(!output.stderr_text().contains("similar"), "{output:?}");
+    }
 }
 
 #[test]
@@ -541,7 +572,7 @@ fn denied_access_is_78() {
     let database = Database::new(Server::shared());
     let url = database.url();
     no_job(78, &url, Some("another"), &[database.user()]);
-    no_job(78, &url, Some("another\n"), &["ends with a line end"]);
+    no_job(78, &url, Some("another\n"), &["ends with a newline"]);
     no_job(78, &url, None, &[database.user()]);
     let url = format!(
         "mysql://nobody@127.0.0.1:{}/{}",

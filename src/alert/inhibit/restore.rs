@@ -148,7 +148,7 @@ impl Restore<'_> {
         }
 
         let command = facts.suggester.on_key("resolve", facts.key) + " --reason TEXT";
-        let resolve = FollowUp::new("then", "to end this warning", NextStep::Command(command));
+        let resolve = FollowUp::new("then", "to clear this warning", NextStep::Command(command));
         Diagnosis::new(kind, &headline, QUESTION)
             .and(resolve)
             .warning_if(true)

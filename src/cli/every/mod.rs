@@ -70,9 +70,9 @@ mod tests {
             Sat,Sunday *:0/15 UTC        | CRON_TZ=UTC 0-59/15 * * * 6,7
             *-01,07-01 6..8:00           | 00 6-8 01 01,07 *
             weekly                       | write '0 0 * * 1' or @weekly
-            Mon *-*-1..7 02:00           | OnCalendar form of systemd
-            2027-*-* 02:00:30            | OnCalendar form of systemd
-            10~40 2 * * *                | cronie's ~ is a random time, and the hosts need the same one; write '10 2 * * *' and add --grace 35m
+            Mon *-*-1..7 02:00           | systemd OnCalendar value
+            2027-*-* 02:00:30            | systemd OnCalendar value
+            10~40 2 * * *                | cronie's ~ is a random time, but all hosts must use the same time; write '10 2 * * *' and add --grace 35m
             H H(0-3) * * *               | write '0 0 * * *' and add --grace 244m
             TZ=UTC H/15 * * * *          | write '0-59/15 * * * *' and add --grace 19m
             0 2 * * H                    | a random day

@@ -33,7 +33,7 @@ fn advice_on_random_times(fields: &str) -> String {
     };
     match earliest_times(fields) {
         Ok((earliest, spread)) => format!(
-            "{form} is a random time, and the hosts need the same one; write '{earliest}' and add \
+            "{form} is a random time, but all hosts must use the same time; write '{earliest}' and add \
              --grace {}m",
             spread.as_secs() / 60 + 5
         ),

@@ -50,7 +50,7 @@ fn earliest_field(field: &str, unit: Option<Unit>) -> Result<(String, Duration),
             continue;
         }
 
-        let unit = unit.ok_or("a random day differs between hosts; choose one")?;
+        let unit = unit.ok_or("a random day would differ between hosts; choose a fixed day")?;
         let (earliest, width) = earliest_value(part, unit.highest).ok_or("not a random range")?;
         parts.push(earliest);
         spread = spread.max(unit.length * width);

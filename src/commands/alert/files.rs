@@ -54,7 +54,7 @@ impl OutageMark {
     pub(super) fn set(&self, since: HostTime, console: Console) {
         if !self.0.write(&since.unix_millis().to_string()) {
             console.warn(
-                &"warning: each start will report this outage; set XDG_STATE_HOME to a writable \
+                &"warning: every run will report this outage; set XDG_STATE_HOME to a writable \
                   directory",
             );
         }

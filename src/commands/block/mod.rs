@@ -158,7 +158,11 @@ fn block_all(mut session: Session, pattern: &str, options: &BlockOptions) -> Res
 
     report(console, &format!("blocked until {until}"), &blocked);
     report(console, "already blocked for longer, and left alone", &kept);
-    report(console, "still held, which a block does not end", &running);
+    report(
+        console,
+        "still held (a block doesn't stop running jobs)",
+        &running,
+    );
     if let Err(error) = listed {
         console.warn(&format_args!(
             "cannot tell which of these keys are still held: {error}"

@@ -60,7 +60,9 @@ pub(super) fn until_free(
             }
             if is_blocked {
                 let waited = output::rough(limit);
-                console.warn(&format!("gave up waiting after {waited}; the block stays"));
+                console.warn(&format!(
+                    "gave up waiting after {waited}; the block stays in place"
+                ));
             } else {
                 console.warn(&"gave up waiting, because the block has ended; jobs can start again");
             }

@@ -59,7 +59,7 @@ struct Handover {
 pub(super) fn watch(pid: i32) -> Result<Watched, ConfigError> {
     let why = match Watched::find(Pid::from_raw(pid)) {
         Ok(own) if own.pid() == getpid() => {
-            "that is dblock itself, which ends at once; give the id of the script that needs the lock"
+            "that is dblock itself, which exits at once; pass the pid of the script that needs the lock"
         }
         Ok(process) => return Ok(process),
         Err(Errno::EPERM) => {
@@ -163,7 +163,7 @@ impl Keeper {
 
         match receive::<Result<(), String>>(&self.channel, limit) {
             Ok(Some(answer)) => answer.map_err(Error::msg),
-            Ok(None) => Err(anyhow!("its process has died")),
+            Ok(None) => Err(anyhow!("the renewal process died")),
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 Err(anyhow!("this host is too slow for this TTL"))
             }

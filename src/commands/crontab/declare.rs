@@ -122,7 +122,7 @@ pub(super) fn remedy(key_doubt: &KeyDoubt, job: &ExpectedJob<'_>, crontab: &str)
         KeyDoubt::Twin(_) => {
             let retire = on_key("retire", &job.key);
             format!(
-                "in that case, on every host, make the commands equal, {how}; and then: {retire}"
+                "in that case, on every host, make the commands identical, {how}; then run: {retire}"
             )
         }
         KeyDoubt::Taken => format!("in that case {how}, on each host"),

@@ -12,8 +12,8 @@ use crate::output::{self, Console, duration_word};
 /// How far the text about a job is indented.
 const INDENT: usize = 2;
 
-const INTERRUPTIONS: &str = "an interrupted job is always restarted, for example if its host dies. \
-    To prevent that, and give up failover, put '# dblock: --at-most-once' above it";
+const INTERRUPTIONS: &str = "an interrupted job is restarted once for each due time, for example if \
+    its host dies. To prevent that, and give up failover, put '# dblock: --at-most-once' above it";
 
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {

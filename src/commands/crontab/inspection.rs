@@ -260,8 +260,7 @@ fn describe(findings: &Findings, account: &Account) -> String {
     {
         let tried = account.home.display();
         let real = user.dir.display();
-        text +=
-            &format!("; that was tried with your HOME, {tried}, whereas cron sets it to {real}");
+        text += &format!("; this check used your HOME, {tried}, but cron sets it to {real}");
     }
     text
 }

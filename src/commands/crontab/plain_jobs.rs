@@ -9,48 +9,49 @@ use crate::{masking, output};
 /// Lists the plain jobs if there are several, and asks about them together.
 pub(super) fn decide_together(dialogue: Dialogue, proposals: &mut [Proposal]) -> Result<(), Error> {
     let plain = Vec::from_iter(proposals.iter_mut().filter(|it| it.is_plain()));
-    let count = plain.len();
-    if count < 2 {
+    let lines: Vec<usize> = plain.iter().map(|proposal| proposal.line).collect();
+    let [first, second, ..] = lines[..] else {
         return Ok(());
-    }
+    };
 
     dialogue.blank_line();
     dialogue.say("nothing in these lines ties them to their host");
-    for (number, proposal) in (1..).zip(&plain) {
-        output::list_item(number, &masking::without_passwords(&proposal.text));
+    for proposal in &plain {
+        let label = format!("line {}: ", proposal.line);
+        output::list_item(&label, &masking::without_passwords(&proposal.text));
     }
 
-    dialogue.say("if some of them have to run on every host, answer with their numbers");
+    dialogue.say("if some of them have to run on every host, answer with their line numbers");
     let question = "Run them on one host, or on every host? [ONE/every] ";
-    let help = format!("  Type one, every, or numbers from 1 to {count}, such as 1 2: ");
-    let exceptions = Dialogue::read_answer(question, &help, |answer| exceptions(answer, count))?;
+    let help = format!("  Type one, every, or numbers from the list, such as {first} {second}: ");
+    let exceptions = Dialogue::read_answer(question, &help, |answer| exceptions(answer, &lines))?;
 
-    for (number, proposal) in (1..).zip(plain) {
-        proposal.answer(!exceptions.contains(&number));
+    for proposal in plain {
+        proposal.answer(!exceptions.contains(&proposal.line));
     }
     Ok(())
 }
 
-/// Parses an answer into the numbers of the jobs that keep running on every host.
-fn exceptions(answer: &str, count: usize) -> Option<Vec<usize>> {
+/// Parses an answer into those of the `lines` whose jobs keep running on every host.
+fn exceptions(answer: &str, lines: &[usize]) -> Option<Vec<usize>> {
     if "one".starts_with(answer) {
         return Some(Vec::new());
     }
     if "every".starts_with(answer) || "skip".starts_with(answer) {
-        return Some(Vec::from_iter(1..=count));
+        return Some(lines.to_vec());
     }
 
-    let number = |text: &str| text.parse().ok().filter(|it| (1..=count).contains(it));
-    let mut numbers = Vec::new();
+    let listed = |text: &str| text.parse().ok().filter(|line| lines.contains(line));
+    let mut chosen = Vec::new();
     for word in answer.replace(',', " ").split_whitespace() {
         let (first, last) = word.split_once('-').unwrap_or((word, word));
-        let range = number(first)?..=number(last)?;
+        let range = listed(first)?..=listed(last)?;
         if range.is_empty() {
             return None;
         }
-        numbers.extend(range);
+        chosen.extend(lines.iter().filter(|line| range.contains(line)));
     }
-    Some(numbers)
+    Some(chosen)
 }
 
 #[cfg(test)]
@@ -59,12 +60,13 @@ mod tests {
 
     #[test]
     fn an_answer_names_exceptions_or_is_asked_for_again() {
-        assert_eq!(exceptions("", 3), Some(vec![]));
-        assert_eq!(exceptions("e", 3), Some(vec![1, 2, 3]));
-        assert_eq!(exceptions("skip", 3), Some(vec![1, 2, 3]));
-        assert_eq!(exceptions("5, 1-3", 5), Some(vec![5, 1, 2, 3]));
-        for slip in ["0", "4", "3-1", "no", "one 2", "2.3"] {
-            assert_eq!(exceptions(slip, 3), None, "{slip}");
+        let lines = [2, 3, 5, 8];
+        assert_eq!(exceptions("", &lines), Some(vec![]));
+        assert_eq!(exceptions("e", &lines), Some(lines.to_vec()));
+        assert_eq!(exceptions("skip", &lines), Some(lines.to_vec()));
+        assert_eq!(exceptions("8, 2-5", &lines), Some(vec![8, 2, 3, 5]));
+        for slip in ["1", "4", "2-4", "3-2", "no", "one 2", "2.3"] {
+            assert_eq!(exceptions(slip, &lines), None, "{slip}");
         }
     }
 }

@@ -66,8 +66,9 @@ impl Target<'_> {
         match self {
             Self::Own => {
                 // Not a pipe: if dblock died while it wrote to one, half a crontab would be installed.
-                let file = in_memory(text)
-                    .map_err(|error| ConfigError::Config(format!("cannot make a file: {error}")))?;
+                let file = in_memory(text).map_err(|error| {
+                    ConfigError::Config(format!("cannot create a file: {error}"))
+                })?;
                 crontab("-", file.into()).map(drop)
             }
             Self::File(path) => replace_file(path, text).map_err(|error| {
@@ -100,13 +101,15 @@ fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
     } else {
         message
     };
-    let hint = if why.starts_with("no crontab") {
+    let hint = if why == "no crontab for root" {
+        "; this is root's crontab, so run the command as the user who owns the jobs, without sudo"
+    } else if why.starts_with("no crontab") {
         "; to convert a file, such as one in /etc/cron.d, name it after --install"
     } else {
         ""
     };
     Err(ConfigError::Config(format!(
-        "'crontab {argument}' has failed: {why}{hint}"
+        "'crontab {argument}' failed: {why}{hint}"
     )))
 }
 

@@ -232,7 +232,7 @@ fn slow_login(login: Duration, ttl: Ttl) -> Option<Finding> {
     let (login, limit) = (millis(login), humantime::format_duration(limit));
     Some(Finding::failure(
         "latency",
-        format!("the server answers slowly at a login: it took {login}, and the limit is {limit}"),
+        format!("the server answers slowly: logging in took {login}, and the limit is {limit}"),
         "a job that loses its connection cannot renew its lease, and is stopped",
         "use a longer --ttl: at least ten times the duration of a login",
     ))
@@ -249,7 +249,7 @@ pub(super) fn slow_trial(blockers: &[String], failure: &str, has_tables: bool) -
         [] if !has_tables => (
             "the store answers slowly".to_owned(),
             late,
-            "check its load, its disk, and the network on the way to it",
+            "check its load, its disk, and the network path to it",
         ),
         [] => (
             format!("the server answers slowly, and no blocking session was found{failure}"),
@@ -351,7 +351,7 @@ pub(super) fn absent_favourites(schedules: &[ScheduleState]) -> Vec<Finding> {
                 "{host} is preferred, but has not been running {}",
                 some_of(&keys)
             )),
-            "a job may not find the files that another has left on its host",
+            "a job may not find the files that another job left on a different host",
             "if that host is up, check for a typo: compare the name with what hostname(1) prints there; \
              a job that each host runs for itself needs --prefer ''",
         ));

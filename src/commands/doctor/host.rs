@@ -57,7 +57,7 @@ impl HostFindings {
         for finding in &mut self.findings {
             if finding.check == EXAMINATION {
                 finding.severity = Severity::Failure;
-                finding.why = "no host is known to accept locks";
+                finding.why = "no host was found that accepts locks";
             }
         }
     }
@@ -144,7 +144,7 @@ pub(super) fn visit(
             host.findings.push(Finding::warning(
                 EXAMINATION,
                 format!("the host could not be examined: {error}"),
-                "some checks could not be made",
+                "some checks could not be run",
                 "see the other findings, and run 'dblock doctor' again",
             ));
         }
@@ -178,9 +178,9 @@ fn advice_for_login(endpoint: &dyn Endpoint, error: &StoreError) -> &'static str
     }
     advice(
         endpoint,
-        "check the password, and the account with 'dblock config show'; if it lacks its \
+        "check the password, and see 'dblock config show' for the account; if it lacks \
          privileges, an administrator has to run the statements of 'dblock init --print-sql'; \
-         an account that those have created needs the command in their last line too",
+         if they create the account, run the command in their last line too",
         "check the URL and the account with 'dblock config show'",
     )
 }
@@ -270,7 +270,7 @@ fn watched_trial(
         Ok(Some(trial)) => findings.push(checks::latency(*trial, ttl)),
         Ok(None) => findings.push(Finding::warning(
             "trial",
-            "the server has just started or may have lost data, and grants no lease yet",
+            "the server has just started or may have lost data, and isn't granting leases yet",
             "jobs wait until any leases that it may have forgotten have expired",
             "run 'dblock doctor' again in a minute",
         )),

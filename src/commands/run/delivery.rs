@@ -112,7 +112,7 @@ impl Delivery {
             && let Some(why) = &faults.not_held
         {
             console.warn(&format_args!(
-                "warning: the job's output could not be held back in {why}; set TMPDIR to a \
+                "warning: the job's output could not be buffered in {why}; set TMPDIR to a \
                  directory with free space"
             ));
         }

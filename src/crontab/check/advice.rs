@@ -95,7 +95,7 @@ fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 
             "this comment is for a removed or commented-out entry, so it changes no locked entry; \
              delete it, or if it is meant for the next job, move it down"
         } else if job.skip_owner.is_missing() && !mentions_dblock(job) {
-            "the entry of this skip was removed, so it now leaves the next job to every host; \
+            "this skip's entry was removed, so the skip now leaves the next job to every host; \
              delete it, or if it is meant for that job, move it down"
         } else {
             return None;
@@ -200,7 +200,7 @@ fn archivers_without_exec<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Line
 
         Some(job.note(
             "Matomo's core:archive does nothing, and exits with 0, if ps shows its command too \
-             often; to have one copy less, write 'exec' before 'dblock run'",
+             often; to remove one copy, write 'exec' before 'dblock run'",
         ))
     })
 }
@@ -219,7 +219,7 @@ fn services_that_wait<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote
         }
 
         Some(job.note(
-            "each start of this service stays as another standby; add --no-wait --quiet --busy-exit 0",
+            "each time cron starts this service, it adds a standby; add --no-wait --quiet --busy-exit 0",
         ))
     })
 }

@@ -85,7 +85,7 @@ fn unmatched_host(setting: &str, list: &str, host: &dyn CronHost) -> Option<Stri
     } else if is_address(name, host) {
         "it is an address"
     } else {
-        "it is no host name"
+        "it is not a host name"
     };
     Some(format!(
         "{name} in {setting} matches no host, because {why}; write the names that hostname(1) prints, \

@@ -177,7 +177,7 @@ fn read_command(
     text: &str,
     format: Format,
 ) -> Result<(Vec<ShellToken>, Option<&'static str>), &'static str> {
-    let unclosed = "a quotation or a substitution is not closed";
+    let unclosed = "a quote or a substitution is not closed";
     if format == Format::Busybox {
         // BusyBox knows no `%`, and ends the line at any `#`.
         let command = text.split('#').next().unwrap_or_default();

@@ -78,7 +78,7 @@ impl<'a> Table<'a> {
 
         if let Some((line, _)) = reader.directive {
             let text = match reader.skip_owner {
-                SkipOwner::Missing(_) => "the entry of this comment is gone; remove the comment",
+                SkipOwner::Missing(_) => "this comment's entry is gone; remove the comment",
                 _ => "this comment has no effect; put it above its job",
             };
             reader.add_warning(line, text);

@@ -7,7 +7,7 @@ use super::shell::{ShellToken, may_have_substitution};
 use crate::cli::{self, RunOptions, UnexpandedLine};
 
 /// This message does not quote the word, which may be a secret that was meant for a hook.
-const MISSING_PROGRAM: &str = "a word before -- runs as the job, and is no program in cron's PATH: \
+const MISSING_PROGRAM: &str = "a word before -- runs as the job, but is not a program in cron's PATH: \
      write a value as one word, such as 30m; a switch takes no value, and is on whenever it is given";
 
 /// Returns the usage error that dblock is certain to give for these arguments, if there is one.

@@ -15,7 +15,7 @@ fn review_mentions_each_kind_of_doubt() {
         # dblock: skpi\n0 2 * * * report                  => its comment has skpi
         # dblock: skip\n0 2 * * * OLD x                   => it is under the lock
         0 2 * * * OLD logrotate /etc/logrotate.conf       => its host's logs
-        0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => how a failure shows, put '# dblock: --success-exit 1'
+        0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => can also mean a failure, put '# dblock: --success-exit 1'
         0 2 * * * OLD /bin/sh -c '/opt/is-primary && curl u' => a test of its own
         0 2 * * * OLD /bin/sh -c '/opt/a; [ $? = 0 ] && /opt/b' => a test of its own
         0 2 * * * OLD /bin/sh -c '/opt/a; s=$?; [ $s = 0 ] || mail ops; exit $s' =>

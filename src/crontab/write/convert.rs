@@ -197,7 +197,7 @@ fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Re
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
     if is_undecided && !keys.is_chosen(&key) && is_certainly_host_local(job) {
         let text = format!(
-            "left to each host, because it serves only its own; to run it on one, put \
+            "left to each host, because it only affects that host; to run it on one, put \
              '# dblock: --key {key}' above it"
         );
         changes.note(job, text);

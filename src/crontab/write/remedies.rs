@@ -11,7 +11,7 @@ const UNSEEN_FAILURES: &str = "dblock then no longer sees its failures";
 const CONVERT_AFTER_EDIT: &str = "remove any '# dblock: skip' above it, and convert again";
 const TAKE_OUT_OF_LOCK: &str = "put '# dblock: skip' above it, and convert again";
 pub(in crate::crontab) const CORRECT_TIMES_FIRST: &str =
-    "without dblock it would run at each of cron's starts, so correct its time fields first";
+    "without dblock it would run every time cron starts it, so correct its time fields first";
 
 /// Where a job should run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +106,7 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
     match doubt {
         Doubt::EndsIn(_) => {
             format!(
-                "unless that status is also how a failure shows, put '# dblock: {ACCEPT_FILTER}' \
+                "unless that status can also mean a failure, put '# dblock: {ACCEPT_FILTER}' \
                  above it, and convert again"
             )
         }
@@ -117,7 +117,7 @@ pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
             )
         }
         Doubt::WrittenBy(_) | Doubt::DatedRelease => {
-            "let the line be written with dblock in it, and with a key of your own".to_owned()
+            "have the tool that writes this line add dblock, with a key of your own".to_owned()
         }
         Doubt::ProbablyHostLocal(_) => format!("if each host has to run it, {TAKE_OUT_OF_LOCK}"),
         Doubt::NamesHost | Doubt::OwnTest | Doubt::TestOfResult => {

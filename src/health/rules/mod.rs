@@ -98,7 +98,7 @@ fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
     );
 
     let release = suggestions::force_release(facts, holder);
-    let effect = format!("{}; one key of a deadlock is enough", release.effect);
+    let effect = format!("{}; freeing one key ends the deadlock", release.effect);
     Some(
         Diagnosis::of_command(DiagnosisKind::Stuck, &headline, &release.command)
             .with_effect(&effect),
@@ -356,8 +356,8 @@ fn describe_ending(run: &Entry) -> String {
 /// Several runs of a job without a schedule have had no success, but mostly because they were stopped.
 fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
     let stopped = match facts.past.interruptions {
-        1 => "1 run was stopped before its end".to_owned(),
-        count => format!("{count} runs were stopped before their end"),
+        1 => "1 run was stopped before it finished".to_owned(),
+        count => format!("{count} runs were stopped before they finished"),
     };
     let failed = if facts.past.own_failures() > 0 {
         ", and 1 failed"

@@ -322,10 +322,10 @@ fn each_trouble_has_its_word_and_its_step() {
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
             wait: web-2 is running it now
         stopped 2h, stopped 1h
-            FAILING: since <2h>, 2 runs were stopped before their end, last on web-2
+            FAILING: since <2h>, 2 runs were stopped before they finished, last on web-2
             if nobody meant to stop it, check whether its caller times it out (if it need not run again: dblock resolve k --reason TEXT)
         failed 2h, stopped 1h
-            FAILING: since <2h>, 1 run was stopped before its end, and 1 failed, last on web-2
+            FAILING: since <2h>, 1 run was stopped before it finished, and 1 failed, last on web-2
             if nobody meant to stop it, check whether its caller times it out (if it need not run again: dblock resolve k --reason TEXT)
         cron, ok 29h, stopped 5h
             FAILING: the last run was interrupted at <5h> on web-2 (exit 3)

@@ -77,7 +77,7 @@ impl Capture {
             Ok(Some(report)) => Some(report),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
             Ok(None) | Err(_) => Some(OutputReport::Done(Faults {
-                lost: Some("the process lock-output has died".to_owned()),
+                lost: Some("the lock-output process died".to_owned()),
                 ..Faults::default()
             })),
         }

@@ -247,7 +247,7 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
                 Unstarted::NotExecutable,
                 format!(
                     "cannot execute {}: its interpreter ('#!' line or loader) was not found, or it \
-                     has Windows line ends",
+                     has Windows line endings",
                     file.display()
                 ),
             ),
@@ -273,7 +273,7 @@ pub(crate) fn shell_needed(command: &str) -> &'static str {
     let has_shell_syntax = command.contains(|c: char| c.is_whitespace() || "&|;<>$`".contains(c));
 
     if command.ends_with('\r') {
-        "; it ends with a carriage return: save the crontab or script with Unix line ends"
+        "; it ends with a carriage return: save the crontab or script with Unix line endings"
     } else if has_shell_syntax || BUILTINS.contains(&command) {
         "; dblock does not use a shell: run sh -c with the whole line in quotes"
     } else if is_assignment(command) {

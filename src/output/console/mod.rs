@@ -176,9 +176,8 @@ pub(crate) fn paragraph(text: &str, indent: usize) {
     explain_wrapped(&line, indent);
 }
 
-/// Prints an item of a numbered list on standard error, wrapped at words.
-pub(crate) fn list_item(number: usize, text: &str) {
-    let label = format!("{number:>3}) ");
+/// Prints an item of a list on standard error, wrapped at words.
+pub(crate) fn list_item(label: &str, text: &str) {
     let line = format!("{label}{}", plain(text));
     explain_wrapped(&line, label.len());
 }

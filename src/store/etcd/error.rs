@@ -107,13 +107,13 @@ pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
 
 /// Returns the message for a response that cannot be from etcd.
 pub(super) fn not_etcd(server: &Server) -> String {
-    format!("{server} does not answer like etcd's JSON gateway: {PORT}")
+    format!("{server} doesn't look like etcd's JSON gateway: {PORT}")
 }
 
 /// Returns the error for a watch that the server has ended.
 pub(super) fn watch_ended(server: &Server) -> StoreError {
     Unavailable(format!(
-        "{server} has stopped reporting changes of the key: {HEALTH}"
+        "{server} has stopped reporting changes to the key: {HEALTH}"
     ))
 }
 
@@ -153,7 +153,7 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
             "{server} requires TLS: write etcds:// in place of etcd://"
         )),
         0 => Unavailable(format!(
-            "{server} answers with HTTP status {}, and not like etcd: check the proxy if there is \
+            "{server} returned HTTP {}; this doesn't look like etcd: check the proxy if there is \
              one, or {PORT}",
             refusal.status
         )),
@@ -192,7 +192,7 @@ fn trouble(server: &Server, refusal: &GatewayError) -> String {
         .chars()
         .take(QUOTED)
         .collect();
-    format!("{server} refuses a request with the reason {reason:?}: see its log, and {HEALTH}")
+    format!("{server} refused a request with the reason {reason:?}: see its log, and {HEALTH}")
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ fn judge(status: &Body) -> Vec<Finding> {
         Finding::failure(
             "space",
             "the alarm NOSPACE is raised",
-            "the server is full: it grants and renews no lease",
+            "the server is full: it cannot grant or renew leases",
             "compact and defragment it, then run 'etcdctl alarm disarm';\n\
              to keep it from filling up again, start it with --auto-compaction-retention=1h",
         )

@@ -48,10 +48,10 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         // A server that refuses user-level locks is healthy, and waiters do without them:
         // ER_UNKNOWN_ERROR (Percona), ER_NOT_SUPPORTED_YET, ER_SP_DOES_NOT_EXIST.
         1105 | 1235 | 1305 if message.contains("_LOCK") => again,
-        1040 => Again.with("raise max_connections, or find out which clients hold so many"),
+        1040 => Again.with("raise max_connections, or find out which clients are using them"),
         1203 | 1226 => Again.with("raise the account's limits with ALTER USER"),
         1205 => Held.with(
-            "something locks dblock's tables, such as a backup, perhaps the job itself: run \
+            "something is locking dblock's tables, such as a backup, perhaps the job itself: run \
              'dblock doctor'",
         ),
         1123 if message.contains("group_replication") => Held.with(

@@ -91,8 +91,8 @@ fn refusal(sent: &MySqlError, server: &Server) -> StoreError {
         (Meaning::Unknown, _) => Unavailable(says("failed")),
         (Meaning::ReadOnly, _) => ReadOnly(says("is read-only")),
         (Meaning::Denied, _) if text.contains(PRESET_CLOCK) => Denied(format!(
-            "{server} is a Galera node, and something (such as init_connect or a proxy) sets \
-             another time for each session, which dblock cannot reset there"
+            "{server} is a Galera node, and something (such as init_connect or a proxy) overrides \
+             the time in each session, which dblock cannot reset there"
         )),
         // Only a view needs this privilege.
         (Meaning::Denied, _) if text.contains("SHOW VIEW") => Schema(format!(

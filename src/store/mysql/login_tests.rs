@@ -210,7 +210,10 @@ fn a_socket_that_has_to_use_tls_must_match_the_fingerprint() {
     let tls = TlsServer::self_signed();
     for (pinned, expected) in [
         (&tls, Ok(())),
-        (&TlsServer::self_signed(), Err("has another fingerprint")),
+        (
+            &TlsServer::self_signed(),
+            Err("does not match the fingerprint"),
+        ),
     ] {
         let files = ClientFiles::empty();
         let _server = ScriptedServer::on_socket(

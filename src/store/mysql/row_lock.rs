@@ -84,8 +84,8 @@ impl RowLock {
                     .map_err(|no_primary| no_primary.error)?,
                 Fitness::Unfit(why) => {
                     return Err(StoreError::Denied(format!(
-                        "{server} is {why}, where 'lock=row' excludes the clients of one node \
-                         only: remove it from the URL, because the lease is enough there"
+                        "{server} is {why}, where 'lock=row' only locks out clients of the same \
+                         node: remove it from the URL, because the lease is enough there"
                     )));
                 }
             }

@@ -166,7 +166,7 @@ pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
     let is_parameter = |part| Field::named(name_in(part)).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
-        &hint("it contains a control character such as a tab or line end, or ends with a blank")
+        &hint("it contains a control character such as a tab or line ending, or ends with a space")
     } else if rest.contains('#') {
         &hint("a URL must not contain '#'")
     } else if login.is_empty() && hosts.contains(':') && path.contains('@') {

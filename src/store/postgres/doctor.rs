@@ -102,7 +102,7 @@ fn judge_version(imitation: Option<&str>, version: &str) -> Finding {
     let product = imitation.unwrap_or("PostgreSQL");
     Finding::fine("version", format!("{product} {version}")).fail_if(
         imitation.is_some(),
-        "dblock refuses this server, because its locks might not exclude",
+        "dblock refuses this server, because its locks might not be exclusive",
         "keep the locks in PostgreSQL itself, or in another store",
     )
 }
@@ -232,8 +232,8 @@ fn connections(facts: &ServerFacts) -> Finding {
         quota.percent_used() >= 80,
         "when none is free, no job starts, and running jobs can be stopped",
         match scope.as_str() {
-            "server" => "raise max_connections, or find out which clients hold so many",
-            _ => "raise its CONNECTION LIMIT, or find out which clients hold so many",
+            "server" => "raise max_connections, or find out which clients are using them",
+            _ => "raise its CONNECTION LIMIT, or find out which clients are using them",
         },
     )
 }

@@ -89,7 +89,7 @@ impl ServerError {
         let text = format!("{} ({}){BEFORE_ADVICE}{advice}", self.message, self.code);
         match meaning {
             Meaning::Again => Transient(format!("{server} reports a temporary error: {text}")),
-            Meaning::Full => Transient(format!("{server} has no connection left: {text}")),
+            Meaning::Full => Transient(format!("{server} has no free connections: {text}")),
             Meaning::Gone => Unavailable(format!("{server} is unavailable: {text}")),
             Meaning::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
             Meaning::Denied => Denied(format!("{server} refuses: {text}")),
@@ -175,7 +175,7 @@ const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("42703", "", Meaning::Unfit, phrases::RUN_INIT_TO_UPGRADE),
     ("53100", "", Meaning::Again, "free some space on the server's disk"),
     ("53300", "", Meaning::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
-    ("55P03 57014", "", Meaning::Again, "'dblock doctor' shows who blocks the tables"),
+    ("55P03 57014", "", Meaning::Again, "'dblock doctor' shows what is blocking the tables"),
     ("55000", "replica identity", Meaning::Unfit, "restore their primary keys"),
     ("57P", "", Meaning::Gone, "try again, or list all hosts in the URL"),
     ("0A 21 22 23 42 P0", "", Meaning::Unfit, "run 'dblock doctor'"),

@@ -105,7 +105,9 @@ pub(super) fn log_in(
     if let (Some(wanted), Peer::Socket(_)) = (database.server_user(), &dial.peer) {
         let user = User::from_uid(open.stream.peer_user()?.into());
         if user.ok().flatten().is_none_or(|user| user.name != wanted) {
-            return Err(unsuitable("belongs to another user than requirepeer names"));
+            return Err(unsuitable(
+                "does not belong to the user named in requirepeer",
+            ));
         }
     }
 

@@ -438,7 +438,7 @@ fn require_auth_admits_or_forbids_the_methods_that_it_lists() {
 fn a_socket_must_belong_to_the_user_in_requirepeer() {
     let mut cases = vec![(
         "somebody-else".to_owned(),
-        Err("another user than requirepeer"),
+        Err("the user named in requirepeer"),
     )];
     // In a container, the user may have no name.
     if let Ok(Some(own)) = User::from_uid(geteuid()) {

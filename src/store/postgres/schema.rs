@@ -30,8 +30,11 @@ pub(super) fn enable_trimming() -> String {
 
 /// The unique keys of the lock table, and what fails without each.
 const KEYS: [(&str, &str); 2] = [
-    ("lock_key, slot", "locks do not exclude"),
-    ("lock_key, slot, owner_id", "a fence stops no takeover"),
+    ("lock_key, slot", "locks are not exclusive"),
+    (
+        "lock_key, slot, owner_id",
+        "a fence cannot prevent a takeover",
+    ),
 ];
 
 static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| statements(SCHEMA));

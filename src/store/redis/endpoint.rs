@@ -48,7 +48,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let options = options(fields)?;
     let is_quorum = fields.is_on(Field::Quorum)?;
     if is_quorum && server.address.count() < 3 {
-        let why = "two servers cannot outvote one: name three or five hosts";
+        let why = "a quorum of two servers cannot survive a failure: name three or five hosts";
         return Err(fields.wrong(Field::Quorum, &why));
     }
 

@@ -23,7 +23,7 @@ const MEANINGS: &[KnownRefusal] = &[
         "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
     // From `change.lua`.
     ("NOINFO", Denied,
-        "allows no INFO in a script, so dblock cannot notice lost locks: use another server, or \
+        "does not allow INFO in scripts, so dblock cannot detect lost locks: use another server, or \
          accept that risk with settle=0s in the URL"),
     ("DENIED", Denied, "is in protected mode: give it a password"),
     ("without any password", Denied, "has no password, but dblock was given one: remove it"),
@@ -42,7 +42,7 @@ const MEANINGS: &[KnownRefusal] = &[
     ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start them"),
     ("LOADING", Transient, "is loading its data: try again later"),
     ("BUSY", Transient, "is busy with a long script: wait, or stop it with SCRIPT KILL"),
-    ("max number of clients", Transient, "has no connection left: raise its maxclients"),
+    ("max number of clients", Transient, "has no free connections: raise its maxclients"),
 ];
 
 fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
@@ -78,7 +78,7 @@ pub(super) fn unanswered(server: &Server, error: &io::Error) -> StoreError {
     match (net::at_login(server, error), error.kind()) {
         (lasting @ Denied(_), _) => lasting,
         (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
-            Unreachable(format!("{server} does not answer like Redis: {advice}"))
+            Unreachable(format!("{server} doesn't look like Redis: {advice}"))
         }
         // A Redis without TLS reads the handshake as a command, and waits for the end of the line.
         (error, _) if server.tls.is_required() => Unreachable(format!("{error}; {advice}")),

@@ -112,7 +112,7 @@ fn eviction(info: &str) -> Finding {
 
 fn restarts(settle: Duration, info: &str) -> Finding {
     if settle.is_zero() {
-        let why = "after a restart or failover, two jobs may hold the same lock";
+        let why = "after a restart or failover, two runs may hold the same lock";
         let remedy = "remove 'settle' from the URL, if the server allows INFO in scripts";
         return Finding::warning("restarts", "settle=0s", why, remedy);
     }
@@ -121,7 +121,7 @@ fn restarts(settle: Duration, info: &str) -> Finding {
     let seen = format!("no new lease for {pause} after a restart or failover");
     Finding::fine("restarts", seen).warn_if(
         connected_replicas(info) > 0 && settle < SETTLE_FOR_FAILOVER,
-        "a planned failover takes longer than that, so two jobs may hold the same lock",
+        "a planned failover takes longer than that, so two runs may hold the same lock",
         "remove 'settle' from the URL, or write settle=20s or more",
     )
 }
@@ -130,7 +130,7 @@ fn restarts(settle: Duration, info: &str) -> Finding {
 fn replication(asked: u32, info: &str) -> Finding {
     if is_replica(info) {
         let remedy = "name the primary in the URL";
-        return Finding::failure(WRITABLE, "a replica", "it grants no lock", remedy);
+        return Finding::failure(WRITABLE, "a replica", "it cannot grant locks", remedy);
     }
 
     let count = connected_replicas(info);

@@ -244,7 +244,7 @@ impl KvBackend for RedisBackend {
             // The script has not seen a replica that joined during the wait.
             if changes.iter().any(CellChange::grants) && !self.is_still_open(snapshot) {
                 let server = &self.dialer.server;
-                let text = format!("{server} has changed during the grant: try again");
+                let text = format!("{server} changed while granting the lock: try again");
                 return Err(StoreError::Unavailable(text));
             }
         }

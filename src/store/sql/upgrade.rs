@@ -94,7 +94,7 @@ pub(crate) fn schema_finding(found: Result<Option<Finding>>) -> Result<Finding> 
 
 /// Returns the finding for the text of a [`StoreError::Schema`].
 fn unfit_tables(text: &str) -> Finding {
-    let why = "dblock refuses all locks, because they might not exclude";
+    let why = "dblock refuses all locks, because they might not be exclusive";
     if let Some((problem, remedy)) = phrases::split_off_statements(text) {
         return Finding::failure(CHECK, problem, why, remedy);
     }

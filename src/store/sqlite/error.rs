@@ -28,7 +28,7 @@ pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
     }
 }
 
-const REPLACE_FILE: &str = "when no job runs, move it away with its -wal and -shm files; dblock starts a \
+const REPLACE_FILE: &str = "when no job is running, move it away with its -wal and -shm files; dblock starts a \
      new one, without the blocks, schedules and history, so declare your jobs again";
 
 pub(super) fn broken(path: &Path, what: &str) -> StoreError {

@@ -210,8 +210,8 @@ pub(super) fn pending_upgrade(connection: &Connection) -> rusqlite::Result<Optio
         "history",
         "the history has no index by key",
         "'dblock status' is slow, and runs delete no old history",
-        "run 'dblock init' while no job runs, as a user who may write to the file: it locks \
-         the file for some seconds",
+        "run 'dblock init' while no job is running, as a user who may write to the file: it \
+         locks the file for a few seconds",
     )))
 }
 

@@ -166,9 +166,9 @@ impl<'a> Certificate<'a> {
         let longest = constraints.and_then(|constraints| constraints.path_len_constraint);
 
         if !is_authority {
-            Some("is no authority (basicConstraints)")
+            Some("is not a certificate authority (basicConstraints)")
         } else if usage.is_some_and(|usage| !usage.key_cert_sign()) {
-            Some("is no authority (keyUsage lacks keyCertSign)")
+            Some("is not a certificate authority (keyUsage lacks keyCertSign)")
         } else if longest.is_some_and(|longest| below > longest as usize) {
             Some("allows fewer authorities below it (pathlen)")
         } else {

@@ -173,7 +173,7 @@ impl<'a> ChainSearch<'a> {
         match verified {
             // The library does not export the type of this reason.
             Err(error) if format!("{error:?}").contains("NameConstraint") => {
-                let defect = "may issue only other names (nameConstraints)";
+                let defect = "may only issue certificates for other names (nameConstraints)";
                 Err(refusal(&[server, top], defect))
             }
             other => other,

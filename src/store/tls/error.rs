@@ -140,7 +140,7 @@ fn other_problem(why: &CertificateError) -> &'static str {
     if debug.contains("CaUsedAsEndEntity") {
         "belongs to an authority (CA:TRUE)"
     } else if debug.contains("EndEntityUsedAsCa") {
-        "has an issuer that is no authority"
+        "has an issuer that is not a certificate authority"
     } else if debug.contains("SignatureAlgorithm") {
         "has an unsupported kind of signature"
     } else if debug.contains("CriticalExtension") {
@@ -158,7 +158,7 @@ fn wrong_name(host: &str, presented: &[String]) -> String {
         [] => format!(
             "has no subjectAltName to compare with {host}; give the server a new certificate"
         ),
-        _ => format!("is for {names}, not for {host}; connect by a name in it"),
+        _ => format!("is for {names}, not for {host}; connect using a name it lists"),
     };
     format!("{problem}, or set ssl-mode=verify-ca")
 }

@@ -158,7 +158,7 @@ fn authorities(
         }
         if all.is_empty() {
             let why =
-                format!("{directory} has no certificates under the names of 'openssl rehash'");
+                format!("{directory} has no certificates with names created by 'openssl rehash'");
             return Err(fields.wrong(Extra::SslCapath, &why));
         }
     }

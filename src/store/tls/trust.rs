@@ -77,7 +77,7 @@ impl Verifier {
 
         let name = server.name();
         Err(rejection(format!(
-            "{name} has another fingerprint than ssl-fp"
+            "{name} does not match the fingerprint in ssl-fp"
         )))
     }
 

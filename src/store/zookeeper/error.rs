@@ -54,7 +54,7 @@ pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreE
             "got no answer from its ensemble: more than half of the servers must be up",
         )),
         _ => Unavailable(format!(
-            "{server} refuses a request: look for the error {code} in its log"
+            "{server} refused a request: look for error {code} in its log"
         )),
     })
 }
@@ -79,11 +79,11 @@ pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Fa
         // The server closes connections for several reasons, and does not say which.
         None if is_closed => Transient(format!(
             "{server} closes connections without an answer: check the port (a secureClientPort \
-             needs ssl-mode=verify-identity), that more than half of the servers run, and \
+             needs ssl-mode=verify-identity), that more than half of the servers are up, and \
              maxClientCnxns"
         )),
         None if error.kind() == io::ErrorKind::InvalidData => Unreachable(format!(
-            "{server} does not answer like ZooKeeper: name its clientPort (2181), or its \
+            "{server} doesn't look like ZooKeeper: name its clientPort (2181), or its \
              secureClientPort with ssl-mode=verify-identity"
         )),
         _ => net::at_login(server, error),

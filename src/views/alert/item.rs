@@ -98,7 +98,7 @@ impl AlertItem {
                 let name = Notification::RESTARTED;
                 let (first, rest) = problem.split_at_checked(1).unwrap_or_default();
                 let summary = format!("{key}: {name}. {}{rest}", first.to_uppercase());
-                let step = "check whether a part of the work was done twice";
+                let step = "check whether part of the work was done twice";
                 Self {
                     key: Some(key.clone()),
                     diagnosis: Some(name.to_owned()),

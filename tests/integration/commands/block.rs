@@ -54,7 +54,7 @@ fn a_pattern_blocks_the_known_keys_and_shortens_no_block(fleet: &Fleet) {
     block().code(0).says(&[
         "2 keys are blocked until",
         &format!("left alone: {key}-b\n"),
-        &format!("does not end: {key}-c\n"),
+        &format!("running jobs): {key}-c\n"),
     ]);
     run("-a").code(75).one_line(&["new disks"]);
     run("-b").code(75).one_line(&["broken"]);

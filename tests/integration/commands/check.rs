@@ -149,7 +149,7 @@ fn timing_fails_when_dblock_is_stopped_beyond_the_lease(store: &TestStore) {
         }
         Ok(output.code(77))
     });
-    said.one_line(&["\"k\" has expired: its dblock did not renew it in time"]);
+    said.one_line(&["\"k\" has expired: dblock did not renew it in time"]);
     assert_promise!(!job.is_alive(), "the job was killed before");
     running.signal(SIGCONT);
     running.wait().code(76);
@@ -169,7 +169,7 @@ fn fails_when_dblock_is_killed(store: &TestStore) {
         }
         Ok(output.code(77))
     });
-    let words = ["\"k\" is not held: the dblock that held it has ended"];
+    let words = ["\"k\" is not held: its dblock process has exited"];
     said.one_line(&words);
     running.wait().signal(SIGKILL);
     outside(&held).run().code(77).one_line(&words);

@@ -343,8 +343,8 @@ fn options_that_cannot_work_are_refused_and_defaults_keep_their_meaning() {
             "--every 1h --at-most-once",
             "needs --every with crontab fields",
         ),
-        ("--every @daily --wait", "--wait that has no length"),
-        ("--every @daily --wait 0", "--wait that has no length"),
+        ("--every @daily --wait", "--wait needs a duration"),
+        ("--every @daily --wait 0", "--wait needs a duration"),
     ] {
         fleet
             .cron(options, "echo ran")

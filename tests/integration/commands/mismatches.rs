@@ -77,7 +77,10 @@ fn line_that_starts_too_often_says_so_once_per_due_time(fleet: &Fleet) {
         // Another host, and the next start.
         fleet.dropped(NIGHTLY).quiet();
         at("03:30").dropped(NIGHTLY).quiet();
-        fleet.check_says(1, &["MISMATCH", "03:15 CET, 03:30 CET", "make --every say"]);
+        fleet.check_says(
+            1,
+            &["MISMATCH", "03:15 CET, 03:30 CET", "make --every match"],
+        );
     }
     for day in ["01-07", "01-08"] {
         assert!(fleet.at(&format!("{day} 02:00")).runs(NIGHTLY));
@@ -367,7 +370,7 @@ fn late_or_rare_starts_do_not_blame_cron(fleet: &Fleet) {
     }
     fleet
         .at("01-14 08:00")
-        .check_says(2, &["MISMATCH", "make --every say"]);
+        .check_says(2, &["MISMATCH", "make --every match"]);
     fleet.at("01-17 08:00").check_says(2, &["NOT TRIED"]);
 }
 

@@ -22,6 +22,54 @@ fn at_home(script: &str) -> Output {
         .run()
 }
 
+/// Writes the settings, and shows them. The file `secret` has a password.
+fn show_settings(settings: &str, mode: &str) -> Output {
+    at_home(&format!(
+        "umask 077; echo s3cret >secret; chmod 755 .; unset DBLOCK_URL DBLOCK_PASSWORD
+         printf 'url = \"mysql://jobs@db1/ops\"\\n%b\\n' \"{settings}\" >settings; chmod {mode} settings
+         dblock config show --config settings"
+    ))
+}
+
+#[test]
+fn a_path_in_place_of_the_password_leads_to_password_file() {
+    for mode in ["644", "600"] {
+        let output = show_settings("password = '$PWD/secret'", mode).code(0);
+        let printed = [output.text(), output.stderr_text()].concat();
+        assert!(
+            printed.contains("use the setting password-file"),
+            "{printed}"
+        );
+        assert!(
+            !printed.contains("chmod") && !printed.contains("/secret"),
+            "{printed}"
+        );
+
+        show_settings("password-file = '$PWD/secret'", mode)
+            .code(0)
+            .quiet();
+    }
+}
+
+#[test]
+fn an_unknown_section_leads_to_those_that_exist() {
+    for name in ["alert", "dblock"] {
+        let output = show_settings(&format!("[{name}]\\nttl = '1m'"), "600");
+        output
+            .code(78)
+            .one_line(&[&format!("no section [{name}]"), "[run] and [[key]]"]);
+    }
+    show_settings("[run]\\nttl = '1m'", "600").code(0);
+}
+
+#[test]
+fn an_unknown_setting_is_not_taken_for_a_typo() {
+    for settings in ["service = true", "[run]\\nservice = true"] {
+        let output = show_settings(settings, "600").code(78);
+        output.one_line(&["unknown name 'service'; the names"]);
+    }
+}
+
 #[test]
 fn urls_of_other_clients_mean_the_same() {
     #[rustfmt::skip]
@@ -258,8 +306,8 @@ fn files_may_come_from_windows_with_redis() {
         status().code(0).quiet();
     }
     for (file, text, cause) in [
-        ("p", "p\n\n", "line end"),
-        ("p", "p \n", "blank"),
+        ("p", "p\n\n", "newline"),
+        ("p", "p \n", "whitespace"),
         ("p", "'p'", "quotes"),
         ("p", "", "empty"),
         ("c", "user =\u{a0}'u'", "no-break space"),

@@ -87,7 +87,7 @@ fn large_output_arrives_whole_with_or_without_room(store: &TestStore) {
     };
     run("unlimited", 0)
         .stdout(&all)
-        .one_line(&["could not be held back", "TMPDIR"]);
+        .one_line(&["could not be buffered", "TMPDIR"]);
     fs::create_dir(&directory).expect("a directory");
     run("1500", 0).stdout(&all).one_line(&["File too large"]);
     run("unlimited", 0).stdout("").quiet();

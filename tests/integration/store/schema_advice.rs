@@ -72,7 +72,7 @@ const ON_POSTGRES: &[Cause] = &[
     ("ALTER TABLE dblock.lock ALTER keep_until DROP NOT NULL", "not allow NULL", Advice::Nothing),
     ("ALTER TABLE dblock.lock DROP ttl_ms", "no column ttl_ms", Advice::Nothing),
     ("TRUNCATE dblock.lock; ALTER TABLE dblock.lock ADD extra integer NOT NULL", "needs a default", Advice::Nothing),
-    ("ALTER TABLE dblock.lock DROP CONSTRAINT lock_pkey", "do not exclude", Advice::Nothing),
+    ("ALTER TABLE dblock.lock DROP CONSTRAINT lock_pkey", "are not exclusive", Advice::Nothing),
     ("ALTER TABLE dblock.lock DROP slot", "unique key", Advice::Nothing),
     ("ALTER TABLE dblock.lock ADD UNIQUE (lock_key, slot, token)", "must not have", Advice::Nothing),
 ];

@@ -160,7 +160,7 @@ fn init_names_the_index_that_it_leaves_out_while_a_job_runs() {
     let gate = store.gate();
     let holder = store.run("k").hold(&gate.wait());
     let init = || store.dblock().arg("init").run().code(0);
-    let said = init().says(&["no index", "is slow", "while no job runs"]);
+    let said = init().says(&["no index", "is slow", "while no job is running"]);
     assert!(!said.stderr_text().contains("up to date"), "{said:?}");
     gate.open();
     holder.wait().code(0);

@@ -40,10 +40,10 @@ pub(in crate::crontab) fn wrong_statuses(table: &Table<'_>, host: &dyn CronHost)
         let entry = entry::corrected(rule, job, &locked, host);
         if let Some(entry) = &entry {
             if entry.contains("***") {
-                text += "; replace each *** with all that it hides";
+                text += "; replace each *** with the full text it hides";
             }
             text += match rule {
-                Rule::Ping => "; for a mere ping, write instead:",
+                Rule::Ping => "; if it is just a ping, write instead:",
                 _ => "; write instead:",
             };
         }
@@ -86,10 +86,10 @@ fn explanation(rule: Rule) -> &'static str {
             "use 'bash -o pipefail -c', or a file in place of a pipe to grep, head or the like"
         }
         Rule::LaterCommand => {
-            "keep the job's, as in 'job; s=$?; ...; exit $s', or move this into a script"
+            "keep the job's status, as in 'job; s=$?; ...; exit $s', or move this into a script"
         }
         Rule::Ping => {
-            "if it is only a ping, make it in --on-success, once every host has dblock 0.2.4 or newer"
+            "if it is only a ping, move it to --on-success, once every host has dblock 0.2.4 or newer"
         }
         Rule::CurlWithoutFail => {
             "without that option, an HTTP error such as 500 counts as a success"

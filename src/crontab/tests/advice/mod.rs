@@ -58,7 +58,7 @@ fn advice_points_out_alerts_and_preferences_without_effect() {
         DBLOCK_PREFER=localhost\n0 2 * * * RUN x                   => it is an address
         0 2 * * * DBLOCK_PREFER=192.0.2.1 RUN x                    => it is an address
         0 2 * * * DBLOCK_PREFER=$FIRST RUN x                       =>
-        DBLOCK_PREFER=a;b\n0 2 * * * RUN x                         => it is no host name
+        DBLOCK_PREFER=a;b\n0 2 * * * RUN x                         => it is not a host name
         DBLOCK_PREFER=$(hostname)\n0 2 * * * RUN x                 => cron does not expand it
         0 2 * * * dblock run -k k --every 1d --prefer 'web-*' x    => web-* in --prefer
         0 2 * * * RUN x\nDBLOCK_PREFER=web-1                       => move it above the jobs

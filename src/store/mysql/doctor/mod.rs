@@ -69,7 +69,7 @@ fn version(facts: &ServerFacts) -> Finding {
     .warn_if(
         text.contains("-TiDB-"),
         "TiDB's fencing tokens may be out of order, because AUTO_INCREMENT rises only within one node",
-        "let no job rely on the order of tokens, or keep the locks in MySQL or MariaDB",
+        "do not rely on the order of tokens, or keep the locks in MySQL or MariaDB",
     )
 }
 
@@ -123,14 +123,14 @@ fn galera(facts: &ServerFacts) -> Finding {
         )
         .warn_if(
             ignores_majority(facts),
-            "the node goes on without a majority: in a partition, both sides grant the same lock",
+            "the node keeps running without a majority: in a partition, both sides grant the same lock",
             "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
         )
         .warn_if(
             voters.is_some_and(|count| count < 3 || count % 2 == 0),
             match voters {
                 Some(..3) => "if one node fails, no majority is left, and all jobs are stopped",
-                _ => "a partition into halves leaves no majority, and all jobs are stopped",
+                _ => "a 50/50 network split leaves no majority, and all jobs are stopped",
             },
             "run an odd number of nodes, at least three; one may be an arbitrator (garbd)",
         )
@@ -183,7 +183,7 @@ fn group(facts: &ServerFacts) -> Finding {
             !is_single,
             "each member judges leases by its own clock, and resolves conflicting grants only at \
              the commit",
-            "use a single primary, or let all dblocks write to the same member",
+            "use a single primary, or point dblock on every host at the same member",
         )
         .warn_if(
             is_eventual,
@@ -200,7 +200,7 @@ fn connections(facts: &ServerFacts) -> Finding {
         used * 10 >= most.saturating_mul(8),
         "each running job and up to 64 waiters per key hold a connection; if none is free, leases \
          cannot be renewed after a connection is lost",
-        "raise max_connections, or find out which clients hold so many",
+        "raise max_connections, or find out which clients are using them",
     )
 }
 
@@ -213,7 +213,7 @@ fn contention(facts: &ServerFacts) -> Finding {
         waits > 0 && average > 1000,
         "transactions hold row locks for a long time; one that locks rows of dblock_lock prevents \
          renewals",
-        "find the long transactions; if many dblocks compete for one key, spread them with --slots \
+        "find the long transactions; if many runs compete for one key, spread them with --slots \
          and --slot-by",
     )
 }
@@ -270,7 +270,7 @@ fn rights(facts: &ServerFacts) -> Finding {
         } else if facts.is_mariadb() {
             "the account can use all tables"
         } else {
-            "the account can use the tables besides dblock_lock, which the trial uses"
+            "the account can use the tables other than dblock_lock, which the test lock checks"
         };
         return Finding::fine("rights", seen);
     }

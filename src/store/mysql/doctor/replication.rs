@@ -51,7 +51,7 @@ pub(super) fn replicas(facts: &ServerFacts) -> Finding {
     let count = match facts.replicas.max(counter.unwrap_or(0)) {
         0 if can_know => return Finding::fine("replication", "no replicas are connected"),
         0 => {
-            let seen = "cannot know whether there are replicas without the privilege PROCESS";
+            let seen = "cannot check for replicas without the PROCESS privilege";
             return Finding::fine("replication", seen);
         }
         1 => "1 replica".to_owned(),
@@ -103,8 +103,8 @@ pub(super) fn short_timeout(facts: &ServerFacts) -> Finding {
 pub(super) fn unbound_account(_: &ServerFacts) -> Finding {
     Finding::warning(
         "account",
-        "read_only does not bind this account",
-        "if a URL with one host leads to a replica, that grants locks too, and two jobs can run",
+        "read_only does not apply to this account",
+        "if a URL with one host leads to a replica, the replica grants locks too, and two jobs can run",
         "give the jobs the account that 'dblock init --print-sql' creates",
     )
 }
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn an_account_that_sees_no_sessions_cannot_rule_out_replicas() {
         let mut mysql = facts(&[]);
-        assert!(replicas(&mysql).seen.starts_with("cannot know"));
+        assert!(replicas(&mysql).seen.starts_with("cannot check"));
         mysql.global_privileges.push("PROCESS".to_owned());
         assert_eq!(replicas(&mysql).seen, "no replicas are connected");
     }

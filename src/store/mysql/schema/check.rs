@@ -289,8 +289,8 @@ pub(super) fn check_key(keys: &[String]) -> Result<(), String> {
         .any(|key| key.starts_with("PRIMARYKEY(lock_key,slot)"));
     if !has_primary_key {
         return Err(
-            "the primary key of the table dblock_lock must be (lock_key, slot), or locks do not \
-             exclude"
+            "the primary key of the table dblock_lock must be (lock_key, slot), or locks are not \
+             exclusive"
                 .to_owned(),
         );
     }

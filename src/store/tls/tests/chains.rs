@@ -25,7 +25,7 @@ const NETSCAPE_CERTIFICATE_TYPE: &[u64] = &[2, 16, 840, 1, 113_730, 1, 1];
 const ONE_DNS_NAME: &[u8] = b"\x30\x08\x82\x06a.test";
 const NULL: &[u8] = b"\x05\x00";
 
-const NO_AUTHORITY: Expected = Err("is no authority (basicConstraints)");
+const NO_AUTHORITY: Expected = Err("is not a certificate authority (basicConstraints)");
 const UNKNOWN_CRITICAL: Expected = Err("has an unknown critical extension");
 
 #[derive(Clone, Copy, Debug)]

@@ -142,7 +142,7 @@ fn a_fingerprint_admits_only_its_own_certificate() {
     let files = ClientFiles::trusting(&root);
     files.write("list", &fingerprint);
 
-    let refused = Err("has another fingerprint");
+    let refused = Err("does not match the fingerprint");
     for parameters in [
         &format!("ssl-fp={fingerprint}"),
         &format!("ssl-fp={fingerprint}&{WITH_CA}"),
@@ -205,7 +205,7 @@ fn a_file_that_cannot_be_used_is_an_error() {
         ("ssl-ca=$DIR/cut.pem", Err("damaged or cut off")),
         (
             "ssl-capath=$DIR",
-            Err("under the names of 'openssl rehash'"),
+            Err("with names created by 'openssl rehash'"),
         ),
         ("ssl-fplist=$DIR/empty", Err("it is empty")),
         ("ssl-fplist=$DIR/missing", Err("ssl-fplist (the URL)")),

@@ -11,7 +11,7 @@ use crate::store::tls::name::are_equal;
 const ADDRESS: &str = "127.0.0.1";
 const OTHER_HOST: Expected = Err(", not for ");
 const WRONG_FORM: Expected = Err("only in a form that dblock does not accept");
-const NOT_PERMITTED: Expected = Err("may issue only other names");
+const NOT_PERMITTED: Expected = Err("may only issue certificates for other names");
 
 fn verify_for(host: &str, server: &Subject, root: &Subject) -> Result<(), String> {
     let tls = settings(&ClientFiles::trusting(root), WITH_CA)?;

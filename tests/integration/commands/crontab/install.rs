@@ -432,6 +432,23 @@ fn mistakes_leave_the_crontab_as_it_was() {
 }
 
 #[test]
+fn under_sudo_the_advice_is_to_run_it_as_the_owner_of_the_jobs() {
+    let host = Host::new(REPORT);
+    host.write(
+        "crontab",
+        "#!/bin/sh\necho no crontab for root >&2; exit 1",
+        0o755,
+    );
+    host.install("--yes")
+        .code(78)
+        .one_line(&["this is root's crontab", "without sudo"]);
+
+    host.write("crontab", CRONTAB, 0o755);
+    host.install("--yes").code(0);
+    assert!(host.read("installed").contains(" run --every "));
+}
+
+#[test]
 fn crontab_survives_a_pipe_that_a_person_has_added() {
     let host = Host::new(REPORT);
     assert_eq!(

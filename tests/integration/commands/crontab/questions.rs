@@ -7,10 +7,11 @@ use crate::support::store::TestStore;
 #[test]
 fn install_asks_once_about_plain_jobs_and_keeps_no_output_that_is_redirected() {
     let jobs = ["/opt/a", "/opt/b", "/opt/c >/dev/null 2>&1"];
-    let host = Host::new(&jobs.map(|job| format!("{NIGHTLY}{job}\n")).concat());
+    let entries = jobs.map(|job| format!("{NIGHTLY}{job}\n")).concat();
+    let host = Host::new(&format!("# The shop's jobs\n\n{entries}"));
     let answers = [
-        ("[ONE/every] ", "4"),
-        ("numbers from 1 to 3", "2"),
+        ("line 4: ", "2"),
+        ("such as 3 4: ", "4"),
         ("[NO/yes] ", ""),
         (OUTPUT, ""),
         (PREFER, "no"),

@@ -231,7 +231,7 @@ fn galera_judges_no_lease_by_a_clock_that_is_preset() {
     let once = Upstream::Prepared(cluster.writer().port(), preset);
     run(once).code(0).quiet();
     let each_time = Upstream::Pool(Backend::new(&store, Some(preset)));
-    run(each_time).code(78).one_line(&["another time"]);
+    run(each_time).code(78).one_line(&["overrides the time"]);
     store.assert_free("k");
 }
 

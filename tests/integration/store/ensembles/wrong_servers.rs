@@ -34,7 +34,7 @@ fn server_errors_become_advice() {
         ("etcd", ssh(), 69, "--listen-client-http-urls"),
         ("etcd", http(200, "<p>RAW"), 69, "client port"),
         ("etcd", http(200, "{}"), 69, "client port"),
-        ("etcd", http(502, "<p>\nRAW"), 69, "status 502"),
+        ("etcd", http(502, "<p>\nRAW"), 69, "returned HTTP 502"),
         ("etcd", http(400, "RAW CommonName"), 78, "ssl-cert"),
         ("etcd", http(503, late), 69, "endpoint health"),
         ("zookeeper", ssh(), 69, "clientPort (2181)"),

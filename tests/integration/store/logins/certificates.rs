@@ -66,7 +66,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("san-db", "ca", "is for db, not for localhost"),
     ("v1-by-leaf", "leaf", "authority"),
     ("by-leaf", "leaf", "authority"),
-    ("by-leaf", "ca", "no authority"),
+    ("by-leaf", "ca", "not a certificate authority"),
     ("v1-by-v1", "v1-db", "authority"),
     ("v1-by-v1", "ca", "authority"),
     ("v1-narrow", "narrow", "its certificate"),

@@ -123,7 +123,7 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("v1-wide", "wide", "", "nameConstraints", Differ(BOTH, "stricter: nothing holds a common name to the constraints")),
     ("by-clients", "ca clients", "", "'clients', which is not for servers", Agree),
     ("by-no-sign no-sign", "ca", "", "lacks keyCertSign", Agree),
-    ("by-peer", "peer", "", "'peer', which is no authority", Agree),
+    ("by-peer", "peer", "", "'peer', which is not a certificate authority", Agree),
     ("by-v1-root", "v1-root", "", "", Agree),
     ("signing", "ca", "", "'signing' is not for TLS servers", Agree),
     ("client", "ca", "", "'client' is not for servers", Agree),
@@ -317,7 +317,7 @@ fn slow_dblock_refuses_what_the_mariadb_client_refuses() {
         ("ssl-capath=~", "openssl rehash"),
         ("ssl\ntls-version=TLSv1.3", "no TLS version"),
         (&pin, ""),
-        ("ssl-fp=00:11", "another fingerprint"),
+        ("ssl-fp=00:11", "does not match the fingerprint"),
     ] {
         let [own, theirs] = with_options(&options.replace('~', &at.to_string()));
         // Only newer clients have ssl-fp.

@@ -132,7 +132,7 @@ fn a_table_that_might_not_exclude_is_refused() {
     for (change, word) in [
         ("SET UNLOGGED", "UNLOGGED"),
         ("ENABLE ROW LEVEL SECURITY", "row security"),
-        ("DROP CONSTRAINT lock_pkey", "do not exclude"),
+        ("DROP CONSTRAINT lock_pkey", "are not exclusive"),
         ("DROP CONSTRAINT lock_lock_key_slot_owner_id_key", "fence"),
         (
             "DROP CONSTRAINT lock_lock_key_slot_owner_id_key, \

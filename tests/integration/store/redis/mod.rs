@@ -59,7 +59,7 @@ fn follow(replica: &Redis, server: &Redis) {
 /// Returns whether `doctor` finds that the server grants nothing yet.
 fn settles(url: &str) -> bool {
     let doctor = dblock(url).arg("doctor").run();
-    doctor.text().contains("grants no lease yet")
+    doctor.text().contains("granting leases yet")
 }
 
 #[test]
@@ -548,7 +548,7 @@ fn a_server_that_allows_no_info_in_scripts_works_without_a_settle_time() {
     let refused = run(&url(SETTLE), &[]).job("echo ran").run().code(78);
     refused
         .stdout("")
-        .one_line(&["allows no INFO in a script", "settle=0s"]);
+        .one_line(&["does not allow INFO in scripts", "settle=0s"]);
 }
 
 #[test]
