@@ -28,7 +28,7 @@ impl Authority {
     pub(crate) fn new(name: &str) -> Self {
         let mut params = params(name, &[]);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let own = params.self_signed(&key).expect("a certificate");
         Self {
             pem: own.pem(),
@@ -62,7 +62,7 @@ impl Authority {
     }
 
     fn sign(&self, params: CertificateParams) -> Certificate {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let signed = params.signed_by(&key, &self.issuer).expect("a certificate");
         Certificate {
             chain: signed.pem(),
