@@ -24,7 +24,7 @@ use std::io;
 use std::sync::Arc;
 
 use nix::libc;
-use nix::unistd::{Pid, getpid};
+use nix::unistd::{Pid, getpgid, getpid};
 
 pub(crate) use self::capture::{CaptureError, capture};
 pub(super) use self::inner_jobs::{GUARD_NAME, SPARE_NAME};
@@ -175,8 +175,12 @@ impl Job {
         stop_signals: &[Sig],
         asked: &HashSet<Pid>,
     ) {
-        let was_signalled =
-            |entry: &Entry| entry.group == self.leader || asked.contains(&entry.pid);
+        // A daemon may have left the group between the survey and the group's signal.
+        let is_in_group = |entry: &Entry| {
+            entry.group == self.leader
+                && getpgid(Some(entry.pid)).unwrap_or(self.leader) == self.leader
+        };
+        let was_signalled = |entry: &Entry| asked.contains(&entry.pid) || is_in_group(entry);
         for sig in stop_signals {
             let inner_jobs = inner_jobs::processes(tree, *sig, was_signalled);
             let strays = tree

@@ -4,7 +4,7 @@ use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
 use nix::unistd::geteuid;
 
 use crate::support::dblock::Dblock;
-use crate::support::jobs::quoted;
+use crate::support::jobs::{CHAIN, perl, quoted};
 use crate::support::kernel::{ChildrenFiles, Listings};
 use crate::support::process::Process;
 use crate::support::process_marks::{MarkedProcesses, status_field};
@@ -255,11 +255,45 @@ fn timing_a_renewal_counts_while_the_guard_lists(host: &Host) {
     running.wait().code(5);
 }
 
+/// It ignores the group's signal, as if it had left just before that was sent.
+#[test]
+fn a_process_that_leaves_the_group_after_it_was_listed_gets_the_signal() {
+    const LEAVER: &str = r#"
+        use POSIX; $| = 1; $SIG{TERM} = 'IGNORE';
+        my $child = fork;
+        if (!$child) { sleep 100; exit }
+        print "$child\n";
+        for (1 .. 6000) { last if -e $ARGV[0]; select(undef, undef, undef, 0.01) }
+        POSIX::setsid();
+        $SIG{TERM} = sub { print "TERM\n" };
+        print "left\n";
+        sleep 1 for 1 .. 100;"#;
+    let host = Host::new(ChildrenFiles::Present);
+    let leave = host.store.file("leave");
+    let leaver = perl(LEAVER, &[leave.to_str().expect("UTF-8")]);
+    let job = format!("echo $$; {leaver} & exec sleep 100");
+    let mut running = host.start("--ttl 10m --kill-after 1m", &job);
+    let [first, child_of_leaver] = running.processes(2)[..] else {
+        unreachable!()
+    };
+
+    host.listings.stall_at(child_of_leaver);
+    running.signal(SIGTERM);
+    host.listings.wait_until_stalled();
+    wait::until("the first process to end", || {
+        wait::check(!first.is_alive(), String::new())
+    });
+
+    std::fs::write(leave, "").expect("a file");
+    assert_eq!(running.lines(3)[2], "left");
+    host.listings.resume_at(child_of_leaver);
+    assert_eq!(running.lines(4)[3], "TERM");
+}
+
 /// Whoever is left to kill the job has to go on after the first round. A job that keeps forking
 /// shows that only by chance, so this one forks just after the listing has passed it.
 mod processes_that_the_listing_has_missed {
     use super::*;
-    use crate::support::jobs::{CHAIN, perl};
 
     #[test]
     fn are_killed_by_the_guard() {
