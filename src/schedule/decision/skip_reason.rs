@@ -131,9 +131,7 @@ impl ScheduledJob {
             Every::Interval(length) => match done_row {
                 Some(row) => row.remaining,
                 // A start that was suspended for a whole interval has outlasted the `done` row.
-                None if waited >= length && self.last_host().is_some() && self.age() < waited => {
-                    Duration::ZERO
-                }
+                None if waited >= length && self.has_recorded_success(start) => Duration::ZERO,
                 None => return None,
             },
             Every::Calendar(_) => {
@@ -241,8 +239,9 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::schedule::Stage;
+    use crate::schedule::check_out::note_unscheduled;
     use crate::schedule::decision::due::{HOUR, MINUTE};
-    use crate::schedule::fixtures::{TestKey, hourly, interval, lease, start};
+    use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now, start};
 
     fn without_records() -> ScheduledJob {
         let mut key = TestKey::default();
@@ -266,6 +265,22 @@ mod tests {
         };
         assert_eq!(key.arrive(&hourly(70)).skip_reason, Some(done));
         assert_eq!(key.arrive(&hourly(120)).skip_reason, None);
+    }
+
+    #[test]
+    fn only_a_run_of_the_job_itself_serves_a_start_that_was_suspended_for_an_interval() {
+        let mut key = TestKey::default();
+        key.run(&interval(0), 0);
+        let suspended = key.arrive(&interval(60)).start;
+        let skip_reason =
+            |key: &TestKey| key.state(130).job.skip_reason(&suspended, &[], 70 * MINUTE);
+
+        let other_command = exited(&lease(7, 1), 0);
+        note_unscheduled(&mut key.rows, &other_command, now(62));
+        assert_eq!(skip_reason(&key), None);
+
+        key.run(&interval(63), 0);
+        assert!(matches!(skip_reason(&key), Some(SkipReason::Done { .. })));
     }
 
     #[test]
