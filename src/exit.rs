@@ -79,7 +79,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Unavailable,
         69,
-        "the database is unreachable or unavailable; no job was started, and a retry may help; alert: its --command has failed",
+        "the database is unreachable or unavailable; no job was started, and a retry may help. For 'dblock alert', it can also mean that --command failed",
     ),
     row(Status::Internal, 70, "internal error"),
     row(
@@ -106,7 +106,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Busy,
         OVERTAKEN,
-        "--order: a run with a higher number has already started, so this one did not",
+        "--order: a run with a higher number has already started, so this one was skipped",
     ),
     row(Status::Timeout, 124, "--timeout stopped the job"),
     row(Status::NotExecutable, 126, "the command cannot be executed"),

@@ -496,7 +496,7 @@ fn a_run_without_the_option_does_not_count_as_up() {
     fleet.assert_pages_after(5 * MINUTE, "DOWN");
     fleet.assert_says(&[
         "on web-1",
-        "the key is held by laptop for 5m, and that run has not reported as a service",
+        "the key is held by laptop for 5m, and that run has not registered as a service",
         "look at the log of that run",
     ]);
 }

@@ -188,6 +188,9 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         (ErrorKind::UnknownArgument, "crontab") if argument == "--dry-run" => {
             "without --install, it only prints the result: 'crontab -l | dblock crontab'".to_owned()
         }
+        (ErrorKind::UnknownArgument, "crontab") if argument == "--uninstall" => {
+            "'crontab --install --undo' takes the locks off again".to_owned()
+        }
         (ErrorKind::UnknownArgument, "alert") if argument == "--test" => {
             with_task("let a job fail on purpose", TEST_ALERT)
         }
@@ -201,7 +204,8 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "'dblock status KEY' shows who holds a key".to_owned()
         }
         (ErrorKind::MissingRequiredArgument, "release" | "renew") if lacks(error, "--owner") => {
-            "'dblock acquire' prints it; 'dblock force-release KEY' does not need it".to_owned()
+            "'dblock acquire' prints the owner id; 'dblock force-release KEY' does not need one"
+                .to_owned()
         }
         _ => return None,
     };

@@ -94,8 +94,8 @@ impl StrayWord {
     pub(crate) fn hint_if_not_found(&self) -> Option<String> {
         match self {
             Self::AfterSwitch { switch, word } if is_yes_or_no(word) => Some(format!(
-                "{switch} takes no value: remove that word if it means yes, or both words if it \
-                 means no"
+                "{switch} takes no value: remove the word after it to turn the option on, or both \
+                 to leave it off"
             )),
             Self::AfterSwitch { .. } => None,
             Self::AfterText { option } => Some(format!(

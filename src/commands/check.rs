@@ -58,7 +58,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
         }
         Ok(None) => "no store is configured to ask instead".to_owned(),
         // For example, HOME belongs to another user.
-        Err(error) => format!("cannot ask a store instead: {error}"),
+        Err(error) => format!("cannot check with the store instead: {error}"),
     };
     Err(ConfigError::Config(format!("{why}; {obstacle}")).into())
 }

@@ -91,7 +91,7 @@ impl Refused {
         let key = &claim.key;
         let slots = claim.terms.slots;
         let why = format!(
-            "\"{key}\" is {usage}, but --slots {slots} was given: all users of a key must give \
+            "\"{key}\" is {usage}, but --slots {slots} was given: all users of a key must specify \
              the same number"
         );
         Self::error(Status::Config, why)

@@ -56,7 +56,9 @@ pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> 
         Acquired::Granted(grant) => grant,
         Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
         Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
-            return Err(unavailable("a key that nobody else uses is busy"));
+            return Err(unavailable(
+                "the test key is busy, although nobody else uses it",
+            ));
         }
     };
     let acquired_at = clock::now();

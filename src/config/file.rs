@@ -373,10 +373,10 @@ impl ConfigFile {
                     }
                 }
                 ("key", _) => return Err(source.error(offset, NOT_SECTIONS)),
-                (name, DeValue::Table(_)) => {
+                (name, value) if is_section(value) => {
                     let why = format!(
-                        "there is no section [{name}]; the sections are [run] and [[key]], and all \
-                         other settings go above them"
+                        "there is no section [{name}]; options of jobs go under [run] or [[key]], \
+                         and other settings above the first section"
                     );
                     return Err(source.error(offset, &why));
                 }
@@ -458,6 +458,14 @@ impl ConfigFile {
             }
             _ => Ok(()),
         }
+    }
+}
+
+/// Returns whether a value was written as `[name]` or `[[name]]`.
+fn is_section(value: &DeValue<'_>) -> bool {
+    match value {
+        DeValue::Array(items) => items.iter().any(|item| is_section(item.get_ref())),
+        other => other.is_table(),
     }
 }
 

@@ -114,7 +114,7 @@ pub(super) fn url(url: &str) -> Option<&'static str> {
              a ',', ';' or '@' that belongs to it is %2C, %3B or %40",
         )
     } else if has_two_values && !last_values.contains_key("host") {
-        Some("a parameter has two values, and the last one counts: remove the other")
+        Some("a parameter has two values, and only the last one is used: remove the other")
     } else if has_remote_host && last_values.contains_key("socket") {
         Some("it names both a host and a socket, and only the socket is used: remove one")
     } else {

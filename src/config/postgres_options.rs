@@ -135,7 +135,7 @@ pub(super) fn redirection(fields: &Fields) -> Option<String> {
             && origin == name
         {
             return Some(format!(
-                "{name} decides where the locks are, so jobs without it do not share them; add \
+                "{name} determines where the locks are stored, so jobs without it use different locks; add \
                  the {} to the URL in the configuration file",
                 field.name()
             ));

@@ -152,7 +152,7 @@ fn step_for_starts(delay: Option<Duration>, are_late: bool, offset: Option<i32>)
     let mut steps = Vec::new();
     if let Some(offset) = offset.map(utc) {
         steps.push(format!(
-            "they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
+            "the times would match at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
         ));
     }
 

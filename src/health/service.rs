@@ -107,7 +107,7 @@ fn down(facts: Facts<'_>, service: &Service) -> Diagnosis {
     } else if let Some(row) = facts.obstacle() {
         headline += &format!("; the key is {}", obstacle(row));
         if service.is_stranger(row) {
-            headline += ", and that run has not reported as a service";
+            headline += ", and that run has not registered as a service";
             step = format!("look at the log of that run, by {}", at_host(&row.claimant));
         }
     }

@@ -30,7 +30,7 @@ pub(crate) struct Timeline {
 /// The error for a grace period that is too long for the TTL.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error(
-    "a grace period of {} does not fit a TTL of {}: with the safety margin of {} it may be at most {}",
+    "a grace period of {} is too long for a TTL of {}: with the safety margin of {} it may be at most {}",
     show(.grace), show(.ttl), show(.margin), show(.most)
 )]
 pub struct GraceError {
@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(
             refused.map_err(|e| e.to_string()),
             Err(
-                "a grace period of 5s does not fit a TTL of 10s: with the safety margin of 500ms \
+                "a grace period of 5s is too long for a TTL of 10s: with the safety margin of 500ms \
                  it may be at most 4s 500ms"
                     .into()
             )

@@ -55,13 +55,13 @@ fn sentence(key: &Key, note: &Note) -> String {
             "cannot renew \"{key}\", still trying; the job will be stopped in {}: {why}",
             rough(*left)
         ),
-        Note::Recovered => format!("renewing \"{key}\" works again"),
+        Note::Recovered => format!("renewing \"{key}\" is working again"),
         Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
         Note::Killing(sig) => {
             let signal = signals::name(sig.number());
             format!(
                 "the job under \"{key}\" did not end in time after {signal}, killing it; \
-                     --kill-after gives it longer"
+                     --kill-after gives it more time"
             )
         }
         Note::LostBefore => format!(

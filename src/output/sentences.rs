@@ -123,7 +123,7 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     let state = match row.state {
         _ if row.is_settling() => format!("cannot be granted for another {left}"),
         State::Held if row.is_intent() => {
-            format!("goes to {who} once its shared holders have left")
+            format!("goes to {who} once its shared holders have finished")
         }
         State::Held if row.is_shared() => {
             match holders.iter().filter(|row| row.is_shared()).count() {
@@ -140,7 +140,9 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
             None => format!("has been held {by}, {left} left at most, revoked"),
         },
         State::Closing => format!("{closed}, last granted {held} ago to {who}"),
-        State::Done => format!("was already done by {who}, granted {held} ago, and {closed}"),
+        State::Done => {
+            format!("was already done by {who}, which got the lock {held} ago, and {closed}")
+        }
         State::Blocked if row.has_no_end() => format!("has been blocked {by}"),
         State::Blocked => format!("has been blocked {by}, for another {left}"),
     };
@@ -186,7 +188,7 @@ pub(crate) fn last_seen(key: &Key, holders: &[Holder], ago: Duration) -> String 
     let end = moment_in_zone(now - ago + row.remaining, now);
 
     let state = match row.state {
-        _ if row.is_settling() => format!("not to be granted before {end}"),
+        _ if row.is_settling() => format!("unavailable until {end}"),
         State::Held if row.is_intent() => format!("about to go to {who}"),
         State::Held | State::Revoked | State::Expired if row.kind == Kind::Run => {
             let command = shown_command(&row.claimant.command);

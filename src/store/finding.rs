@@ -109,7 +109,7 @@ impl Finding {
         let remedy = "run three or five voting servers";
         let few = "while one server is down, no job starts, and running jobs are killed when \
                    their leases end";
-        let even = "an even number of servers is no safer than one fewer, and a 50/50 network \
+        let even = "an even number of servers tolerates no more failures than the odd number below it, and a 50/50 network \
                     split stops all jobs";
         Self::fine(check, format!("{voters} voting"))
             .warn_if(voters < 3, few, remedy)

@@ -28,11 +28,11 @@ impl Secret {
         if text.is_empty() {
             Some("is empty")
         } else if text.ends_with(['\r', '\n']) {
-            Some("ends with a newline, which is part of it")
+            Some("ends with a newline, which counts as part of it")
         } else if text.trim() != text {
-            Some("begins or ends with whitespace, which is part of it")
+            Some("begins or ends with whitespace, which counts as part of it")
         } else if is_quoted('"') || is_quoted('\'') {
-            Some("has quotes around it, which are part of it")
+            Some("has quotes around it, which count as part of it")
         } else {
             None
         }

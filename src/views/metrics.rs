@@ -162,7 +162,7 @@ fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     vec![
         (
             "dblock_missed_due_times_total",
-            "Number of due times that had no success before a later one had one.",
+            "Number of due times without a successful run that were followed by a successful one.",
             totals,
         ),
         (
@@ -200,7 +200,7 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         ),
         (
             "dblock_waiters",
-            "Number of processes that wait for a key.",
+            "Number of processes waiting for a key.",
             total(overview.waiters.values().flatten().count()),
         ),
         (
@@ -230,7 +230,7 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
     vec![
         (
             "dblock_key_waiters",
-            "Number of processes that wait for this key.",
+            "Number of processes waiting for this key.",
             per_key(named, |key| Some(key.facts.waiters.len())),
         ),
         (
@@ -247,12 +247,12 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
         ),
         (
             "dblock_lease_held_seconds",
-            "Time since the grant of a lease that is held.",
+            "Time since the current lease was granted.",
             per_live_lease(named, |row| row.held),
         ),
         (
             "dblock_lease_remaining_seconds",
-            "Time until the end of a lease that is held.",
+            "Time until the current lease expires.",
             per_live_lease(named, |row| row.remaining),
         ),
         (

@@ -97,7 +97,7 @@ fn troubled_jobs(jobs: &Overview, screen: Option<Screen>) -> String {
     }
     if troubles.len() > JOBS_LISTED {
         let more = troubles.len() - JOBS_LISTED;
-        text += &format!("\n{more} more in trouble: dblock status\n");
+        text += &format!("\n{more} more with problems: dblock status\n");
     }
     text
 }

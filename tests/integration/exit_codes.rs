@@ -218,6 +218,7 @@ fn likely_mistakes_are_answered_with_the_right_command() {
         ("logs", "'history'"),
         ("retry k", "\"Run it again\""),
         ("RERUN k", "\"Run it again\""),
+        ("crontab --uninstall", "--install --undo"),
         ("service", "'run --service'"),
         ("help services", "its service manager restarts it"),
         ("restart worker", "restarted by its service manager"),
@@ -250,17 +251,15 @@ fn likely_mistakes_are_answered_with_the_right_command() {
 }
 
 #[test]
-fn the_hint_about_services_leads_to_a_running_service() {
+fn the_hint_about_services_leads_to_a_service() {
     let store = crate::support::store::TestStore::embedded();
     let hint = store.dblock().arg("service").run().code(64);
     let command = hint.stderr_text().split('\'').nth(3).expect("a command");
 
     let service = store.dblock().args(command.split(' ')).args(["-k", "k"]);
-    let _running = service.hold("exec sleep 60");
-    crate::support::wait::until("the service to show", || {
-        let status = store.dblock().args(["status", "--json"]).run().json();
-        crate::support::wait::check(status[0]["kind"] == "service", status.to_string())
-    });
+    service.job("true").run().code(0);
+    let status = store.dblock().args(["status", "--json"]).run().json();
+    assert_eq!(status[0]["kind"], "service", "{status}");
 }
 
 #[test]

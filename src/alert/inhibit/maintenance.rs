@@ -25,7 +25,7 @@ fn during_block(facts: Facts<'_>) -> Option<Diagnosis> {
     let end = end_of(block, facts.now);
 
     let headline = format!("paused by {} until {end}{}", at_host(who), note(who));
-    let step = "nothing, unless the job has to run before that";
+    let step = "nothing, unless the job has to run before then";
     let unblock = facts.suggester.on_key("unblock", facts.key);
     Some(Diagnosis::new(DiagnosisKind::Blocked, &headline, step).followed_by("if so", unblock))
 }

@@ -181,7 +181,7 @@ impl Restore<'_> {
                 run.host
             ),
             None if facts.schedule.is_none() => "the end of a run".to_owned(),
-            None => "a success of the job".to_owned(),
+            None => "a successful run".to_owned(),
         };
         format!("the store has gone back in time, as after a restore, and has lost {success}")
     }

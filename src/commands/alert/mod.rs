@@ -312,7 +312,7 @@ impl Host {
         }
 
         console.warn(&format_args!(
-            "no host has sent the pending alerts within {}s, so the next run will try again: {why}",
+            "no host sent the pending alerts within {}s, so the next run will try again: {why}",
             TIMEOUT.as_secs()
         ));
         Status::Unavailable.into()

@@ -63,8 +63,8 @@ pub(super) fn watch(pid: i32) -> Result<Watched, ConfigError> {
         }
         Ok(process) => return Ok(process),
         Err(Errno::EPERM) => {
-            "this user may not signal that process, so a lost lease could not stop it; run \
-             dblock as its user"
+            "this user may not signal that process, so dblock could not stop it if the lease \
+             were lost; run dblock as the process's owner"
         }
         Err(_) => "there is no such process; in a script, use $$",
     };

@@ -82,7 +82,7 @@ pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
     fork::join(child);
 
     let result: Result<T, ChildError> =
-        serde_json::from_slice(&answer).context("the process that asks the store has died")?;
+        serde_json::from_slice(&answer).context("the process that queries the store has died")?;
     Ok(result?)
 }
 

@@ -13,7 +13,7 @@ use crate::output::{self, Console, duration_word};
 const INDENT: usize = 2;
 
 const INTERRUPTIONS: &str = "an interrupted job is restarted once for each due time, for example if \
-    its host dies. To prevent that, and give up failover, put '# dblock: --at-most-once' above it";
+    its host dies. To prevent that, at the cost of failover, put '# dblock: --at-most-once' above it";
 
 #[derive(Clone, Copy)]
 pub(super) struct Dialogue {
@@ -158,8 +158,8 @@ impl Dialogue {
         let heading = format!("line {} becomes: {text}", change.line);
 
         if change.follows_comment {
-            let remark = "the comment above it overrides the line; to change an option that the \
-                          comment has, edit the comment";
+            let remark = "the comment above it overrides the line; to change an option set in \
+                          the comment, edit the comment";
             self.show(&heading, &[remark.to_owned()]);
         } else {
             self.show(&heading, &[]);
@@ -307,7 +307,9 @@ impl Dialogue {
         self.blank_line();
         let mut choices = [("yes", true), ("no", false)];
         if unlocks_a_job {
-            self.say("a '# dblock: skip' takes the lock off a job, which then runs on every host");
+            self.say(
+                "a '# dblock: skip' removes the lock from a job, which then runs on every host",
+            );
             choices.reverse();
         }
         self.choose(question, choices)

@@ -166,7 +166,7 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     } else if !args.undo {
         warn_of_missing_store(console, args, input, edited.as_ref().ok(), &machine);
         console.notice(
-            &"each job with a key runs on one host; '# dblock: skip' above one leaves it to all",
+            &"each job with a key runs on one host; '# dblock: skip' above one lets it run on every host",
         );
     }
     Ok(bytes)

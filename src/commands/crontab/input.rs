@@ -33,7 +33,7 @@ impl<'a> Input<'a> {
             .read_to_end(bytes)
             .context("cannot read the crontab")?;
         if size as u64 > SIZE_MAX {
-            let why = format!("a crontab has at most {SIZE_MAX} bytes");
+            let why = format!("a crontab is limited to {SIZE_MAX} bytes");
             return Err(ConfigError::Config(why).into());
         }
 

@@ -253,7 +253,7 @@ impl Stores<'_> {
 fn describe(findings: &Findings, account: &Account) -> String {
     let mut text = format!("cron can use {}, as {}", findings.store, account.name);
     if findings.is_lock_file {
-        text += "; but a lock file keeps out only the jobs of this host";
+        text += "; but a lock file only protects jobs on this host";
     }
     if let Some(user) = &account.user
         && user.dir != account.home

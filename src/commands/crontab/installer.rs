@@ -291,8 +291,8 @@ impl Installer<'_> {
         for line in &draft.annotated_skips {
             self.dialogue.blank_line();
             self.dialogue.say(&format!(
-                "the skip on line {line} gets a comment that names its entry, so that the next \
-                 job keeps its lock if that entry is removed"
+                "the skip on line {line} gets a comment naming its entry; if that entry is removed, \
+                 the next job then keeps its lock"
             ));
         }
 

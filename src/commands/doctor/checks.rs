@@ -93,7 +93,7 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
             "clock",
             observed,
             "leases are not affected, because only the server's clock counts; but jobs started by \
-             this host's clock start early or late, and times in tables are off",
+             this host's clock start early or late, and times in tables will look wrong",
             "synchronize both hosts with the same time servers (chrony, ntpd)",
         )
     } else {
@@ -291,7 +291,7 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     }
 
     if troubles.len() > JOBS_LISTED {
-        let observed = format!("{} more in trouble", troubles.len() - JOBS_LISTED);
+        let observed = format!("{} more with problems", troubles.len() - JOBS_LISTED);
         findings.push(Finding::warning(JOBS, observed, why, "dblock status"));
     }
     findings
@@ -313,7 +313,7 @@ pub(super) fn unread_jobs(gap: &str) -> Finding {
     Finding::warning(
         "examination",
         format!("cannot read {gap}"),
-        "jobs in trouble may not be listed",
+        "jobs with problems may not be listed",
         "see the other findings, and run 'dblock doctor' again",
     )
 }

@@ -80,4 +80,4 @@ fn run() -> Result<(), Error> {
     bail!(UNSEEN)
 }
 
-const UNSEEN: &str = "the guard did not see a test job end";
+const UNSEEN: &str = "the guard did not detect the end of a test job";

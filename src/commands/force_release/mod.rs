@@ -176,7 +176,7 @@ impl Eviction<'_> {
             };
             if is_interrupted {
                 self.progress.clear();
-                let line = format!("the revocation stands: {who} will stop within {left}");
+                let line = format!("the lease stays revoked: {who} will stop within {left}");
                 self.session.console.warn(&line);
                 return Ok(Exit::Signal(Sig::Int.number()));
             }

@@ -121,7 +121,7 @@ fn log_request(store: &dyn Endpoint, key: &Key, start: Option<&ScheduledStart>, 
     {
         let head_start = output::exactly(start.head_start_of_others());
         console.info(&format_args!(
-            "letting the preferred hosts go first, for {head_start}, unless the job is done"
+            "letting the preferred hosts go first, for {head_start}, unless the job is already done"
         ));
     }
 }

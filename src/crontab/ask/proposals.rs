@@ -94,7 +94,7 @@ pub(crate) fn propose(
         {
             for_converted_job(job, &locked, review)
         } else if mentions_dblock(job) {
-            routine(job, Placement::Unchanged, "it already has dblock in it")
+            routine(job, Placement::Unchanged, "it already uses dblock")
         } else if let Some(times) = times_of(job)? {
             for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
         } else {
@@ -265,7 +265,7 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineN
         }
         let warning = [
             format!("warning: {}", describe_host_check(&check)),
-            format!("{IF_IT_PICKS_ONE_HOST}, leave the entry to every host"),
+            format!("{IF_IT_PICKS_ONE_HOST}, let the entry run on every host"),
         ];
         // In front, because the last reason may introduce the line to write instead.
         proposal.reasons.splice(..0, warning);

@@ -92,10 +92,10 @@ fn unreadable_times<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> 
 fn stray_comments<'a>(table: &'a Table<'_>) -> impl Iterator<Item = LineNote> + 'a {
     table.jobs.iter().filter_map(|job| {
         let text = if job.is_directive_stray && Locked::of(job).is_some() {
-            "this comment is for a removed or commented-out entry, so it changes no locked entry; \
+            "this comment is for a removed or commented-out entry, so it has no effect on any locked entry; \
              delete it, or if it is meant for the next job, move it down"
         } else if job.skip_owner.is_missing() && !mentions_dblock(job) {
-            "this skip's entry was removed, so the skip now leaves the next job to every host; \
+            "the entry for this skip was removed, so the skip now makes the next job run on every host; \
              delete it, or if it is meant for that job, move it down"
         } else {
             return None;
@@ -112,7 +112,7 @@ fn ignored_zones(table: &Table<'_>) -> Vec<LineNote> {
             if let Some(every) = line.every_without_ignored_zone(lines) {
                 notes.push(line.job.note(format!(
                     "BusyBox's crond ignores CRON_TZ, so on a host in another zone this --every \
-                     loses runs; on all hosts between two runs, write --every '{every}'"
+                     misses runs; write --every '{every}' on all hosts, between two runs"
                 )));
             }
         }
@@ -179,7 +179,7 @@ fn ttls_beyond_the_next_run<'a>(table: &'a Table<'_>) -> impl Iterator<Item = Li
 
         let half = humantime::format_duration(period / 2);
         Some(job.note(format!(
-            "if its host dies, --ttl {written} keeps every other host from this run and the next; \
+            "if its host dies, --ttl {written} stops other hosts from taking over this run or starting the next; \
              give it a --ttl below {half}"
         )))
     })

@@ -15,8 +15,7 @@ use crate::crontab::read::steps::steps;
 use crate::crontab::read::syntax::AndOr;
 
 /// The condition under which the job runs only once without the lock.
-pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str =
-    "if that is only a check, and already picks one host";
+pub(in crate::crontab) const IF_IT_PICKS_ONE_HOST: &str = "if that check already picks one host";
 
 const SEE_MANUAL: &str = "see CHECKS OF THE HOST in 'man dblock-crontab'";
 
@@ -87,7 +86,7 @@ fn request_for_role(script: Script<'_>) -> Option<String> {
 
 pub(in crate::crontab) fn describe_host_check(program: &str) -> String {
     format!(
-        "{program} seems to decide whether the job runs, and a host that skips it can use up the run"
+        "{program} seems to decide whether the job runs, and a host that skips it can stop the others from running it"
     )
 }
 

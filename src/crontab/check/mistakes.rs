@@ -116,7 +116,7 @@ fn shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
         if first != job.line {
             problems.push(job.note(format!(
                 "line {first} has the key {key} for another job, so only one of them runs; give \
-                 each its own"
+                 each job its own key"
             )));
         }
     }

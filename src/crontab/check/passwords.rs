@@ -25,7 +25,7 @@ pub(super) fn mailed_passwords(table: &Table<'_>) -> Vec<LineNote> {
         for (line, value) in assignments {
             if has_password(name, value) {
                 let text = format!(
-                    "cron copies {name} into its mails, with the password; change that, and keep \
+                    "cron copies {name} into its mails, with the password; change the password, and keep \
                      the new one in a file: see password-file in dblock(1)"
                 );
                 notes.push(LineNote::new(line, text));

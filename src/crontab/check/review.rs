@@ -88,7 +88,7 @@ fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
     }
 
     let remedy = match job.marker {
-        Some(marker) => format!("let {} write it with dblock in it", marker.program),
+        Some(marker) => format!("let {} add dblock to it", marker.program),
         None => "convert it with --install".to_owned(),
     };
     Some(job.note(format!(
@@ -142,7 +142,7 @@ fn review_conversion(
     if let Some(name) = naming::name_with_password(&original.tokens)
         && locked.value("key").is_some_and(|key| key.contains(&name))
     {
-        texts.push("its key shows the password that it pipes in; give it another key, and retire this one with 'dblock retire KEY'".into());
+        texts.push("its key reveals the password that is piped into the command; give it another key, and retire this one with 'dblock retire KEY'".into());
     }
     if job.is_skipped() && !job.is_directive_stray {
         texts.push("its comment says skip, but it is under the lock; remove one of them".into());

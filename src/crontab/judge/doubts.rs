@@ -42,24 +42,24 @@ impl fmt::Display for Doubt {
         match self {
             Self::ProbablyHostLocal(subject) => write!(
                 f,
-                "it seems to look after its host's {subject}, which the other hosts need too"
+                "it seems to manage this host's {subject}, which the other hosts need too"
             ),
             Self::NamesHost => f.write_str("it names its host, so it may differ from host to host"),
             Self::OwnTest => f.write_str(
-                "it has a test of its own, and a host that fails the test would use up the run",
+                "it has a test of its own, and a host that fails the test would stop the others from running it",
             ),
             Self::TestOfResult => f.write_str(
-                "it tests the result of a program, which may be the job or a check of the host",
+                "it tests the result of a program, which may be the job or a host check",
             ),
             Self::Dispatcher => f.write_str(
-                "it is a dispatcher, which would lose the tasks of each minute that a long task \
-                 overlaps",
+                "it is a dispatcher, so while a long task runs, the tasks due in the meantime \
+                 would be skipped",
             ),
             Self::WrittenBy(Marker { program, .. }) => {
                 write!(f, "{program} writes this line, and would undo a conversion")
             }
             Self::DatedRelease => f.write_str(
-                "its path has a dated release, so each deployment would give it another key",
+                "its path contains a release date, so its key would change with each deployment",
             ),
             Self::EndsIn(filter) => write!(
                 f,

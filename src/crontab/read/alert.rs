@@ -34,7 +34,7 @@ pub(in crate::crontab) fn mailto_without_recipient(job: &JobLine<'_>) -> Option<
         "/dev/null" => Some("MAILTO is /dev/null"),
         list if job.format == Format::Busybox || list.contains('$') => None,
         list if !list.chars().all(is_safe) => Some(
-            "MAILTO has a space or another character that cron refuses (only a comma may stand between addresses)",
+            "MAILTO has a space or another character that cron refuses (only a comma is allowed between addresses)",
         ),
         _ => None,
     }

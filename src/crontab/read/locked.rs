@@ -163,7 +163,7 @@ impl<'a> Locked<'a> {
         let has_pipe = job.tokens.iter().any(|token| token.is(&["|", "|&"]));
         let shell = if has_pipe { "bash -o pipefail" } else { "sh" };
         let mut text = format!(
-            "the {operator} is outside the lock, so it acts on every host; put the whole command \
+            "the {operator} is outside the lock, so it takes effect on every host; put the whole command \
              into {shell} -c '…' after --"
         );
 

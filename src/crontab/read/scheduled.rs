@@ -179,7 +179,7 @@ pub(crate) fn undeclarable(table: &Table<'_>) -> Vec<LineNote> {
         if has_undeclared_job && matches!(times_of(job), Ok(Some(_))) {
             notes.push(job.note(
                 "a job is not declared, because dblock cannot tell its --key and --every from the \
-                 line; the store learns of it, and of a new time, at its next run",
+                 line; the job and any schedule change are recorded at its next run",
             ));
         }
     }

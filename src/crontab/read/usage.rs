@@ -57,7 +57,7 @@ pub(in crate::crontab) fn likely_refusal(
             format!("with the crontab's variables, '{option}' has no valid value")
         }
         _ => "with the crontab's variables, its arguments are invalid; check their values, and that a \
-              value with spaces has double quotes around it in the entry".to_owned(),
+              value with spaces is in double quotes in the entry".to_owned(),
     })
 }
 

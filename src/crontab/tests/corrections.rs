@@ -154,7 +154,7 @@ fn under_busybox_options_stand_in_for_variables() {
 #[test]
 fn doubtful_line_is_converted_with_a_warning() {
     let table = r#"
-        @daily systemctl start invoices                  => its host's services
+        @daily systemctl start invoices                  => this host's services
         @daily job | grep -v fine                        => '# dblock: --success-exit 1'
         * * * * * php artisan schedule:run               => --leftovers leave -- /bin/sh -c 'php artisan schedule:run &'
         # dblock: --key a\n@daily systemctl start invoices =>

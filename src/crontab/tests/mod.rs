@@ -313,7 +313,7 @@ fn names_lines_that_cannot_be_converted() {
             "# dblock: --tires 2\n@daily job\n",
             "its comment has --tires",
         ),
-        ("# dblock: --wait\n@daily job\n", "cannot be used with"),
+        ("# dblock: --wait\n@daily job\n", "--wait needs a duration"),
         (&format!("@daily job {}\n", "x".repeat(980)), "this long"),
     ] {
         let error = converted(text, None).expect_err(text);

@@ -6,7 +6,7 @@ use super::*;
 fn review_mentions_each_kind_of_doubt() {
     let table = r#"
         0 2 * * * report                                  => has no lock
-        #Ansible: r\n0 2 * * * report                     => let Ansible write it
+        #Ansible: r\n0 2 * * * report                     => let Ansible add dblock
         # dblock skip\n0 2 * * * RUN x                    => begin it with '# dblock:'
         0 2 * * * RUN x # dblock: skip                    => on a line above
         0 2 * * * RUN x\n# dblock: skip                   => above its job
@@ -14,7 +14,7 @@ fn review_mentions_each_kind_of_doubt() {
         PATH=/bare\n0 2 * * * cd /srv && /opt/RUN x       => no store
         # dblock: skpi\n0 2 * * * report                  => its comment has skpi
         # dblock: skip\n0 2 * * * OLD x                   => it is under the lock
-        0 2 * * * OLD logrotate /etc/logrotate.conf       => its host's logs
+        0 2 * * * OLD logrotate /etc/logrotate.conf       => this host's logs
         0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => can also mean a failure, put '# dblock: --success-exit 1'
         0 2 * * * OLD /bin/sh -c '/opt/is-primary && curl u' => a test of its own
         0 2 * * * OLD /bin/sh -c '/opt/a; [ $? = 0 ] && /opt/b' => a test of its own
@@ -34,7 +34,7 @@ fn review_mentions_each_kind_of_doubt() {
         0 2 * * * OLD /opt/careful.sh                     => with pgrep
         PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials
         SHELL=/bin/bash\n0 2 * * * OLD /opt/bare          => may need its shell
-        0 2 * * * dblock run --every '0 2 * * *' --key echo-pw-5a19 -- /bin/sh -c 'echo pw | sudo -S x' => shows the password
+        0 2 * * * dblock run --every '0 2 * * *' --key echo-pw-5a19 -- /bin/sh -c 'echo pw | sudo -S x' => reveals the password
         # dblock: --key k-5a19\n0 2 * * * OLD logrotate x =>
         0 2 * * * RUN logrotate /etc/logrotate.conf       =>
         0 2 * * * logrotate /etc/logrotate.conf           =>

@@ -159,7 +159,7 @@ fn add_notes_on_locked_job(job: &JobLine<'_>, locked: &Locked<'_>, changes: &mut
         && job.fields != "@reboot"
         && matches!(times_of(job), Ok(None));
     if is_never_due {
-        let text = format!("its date never comes{}", advice_to_retire(locked));
+        let text = format!("its date never occurs{}", advice_to_retire(locked));
         changes.note(job, text);
     }
 }
@@ -226,7 +226,7 @@ fn note_on_first_word(
     host: &dyn CronHost,
 ) -> Option<LineNote> {
     if first.file_name() == "flock" {
-        return Some(job.note("its flock stays, but keeps other jobs out on the same host only"));
+        return Some(job.note("its flock is kept, but only locks out other jobs on the same host"));
     }
 
     // The crontab may be meant for another machine, which has other users.
@@ -389,7 +389,7 @@ pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
                 if !job.is_skipped() && !keys.would_give(key, job, &command) {
                     let option = format!("--key {}", quote(key));
                     changes.comments.insert(job.line, option);
-                    summary += ", and a comment keeps it for another conversion";
+                    summary += ", and a comment saves it for a later conversion";
                 }
                 changes.set(job, unwrapped(job, &locked), &summary)?;
             }

@@ -51,16 +51,16 @@ pub(in crate::crontab) fn options(doubts: &[Doubt]) -> String {
 /// Returns what the user can do about a doubt. If [`line_instead`] has a line, this introduces it.
 pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
     match doubt {
-        Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
-        Doubt::NamesHost => format!("to run it on one host, take the name out, {CONVERT_AFTER_EDIT}; other hosts may not see it as theirs, so give them the same answer"),
-        Doubt::OwnTest => format!("if any host can do the job, let dblock choose the host: take the test out, {CONVERT_AFTER_EDIT}"),
-        Doubt::TestOfResult => "if it is the job, have it locked with '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
+        Doubt::ProbablyHostLocal(_) => "'# dblock: skip' above it lets it run on every host".to_owned(),
+        Doubt::NamesHost => format!("to run it on one host, remove the host name, {CONVERT_AFTER_EDIT}; other hosts may not see it as theirs, so give them the same answer"),
+        Doubt::OwnTest => format!("if any host can do the job, let dblock choose the host: remove the host check, {CONVERT_AFTER_EDIT}"),
+        Doubt::TestOfResult => "if it is the job, lock it by putting '# dblock: --key NAME' above the line, in place of any skip".to_owned(),
         Doubt::Dispatcher => format!("the line below starts it once a minute on one host, and lets it overlap; {UNSEEN_FAILURES}"),
         Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
         Doubt::DatedRelease => "let the deployment write the line below".to_owned(),
         Doubt::EndsIn(_) => format!("{ACCEPT_FILTER} counts that as a success, but dblock cannot see a failure before the pipe"),
         Doubt::LooksForItself(_) => {
-            "take that search out of the script, since the lock replaces it".to_owned()
+            "remove that search from the script, since the lock replaces it".to_owned()
         }
     }
 }

@@ -126,7 +126,7 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
         Some(_) => "a --timeout and a --grace that allow",
         None => "a --timeout that allows",
     };
-    let allow = NextStep::Sentence(format!("give its line {limits} for such runs"));
+    let allow = NextStep::Sentence(format!("give the job {limits} for such runs"));
 
     let has_time_left = remaining_time_limit(row).is_some()
         || facts
@@ -234,7 +234,8 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
 
     // A start that does not reach the store leaves no trace.
     let since = facts.time(tried_at.unwrap_or(schedule.job.since()));
-    let headline = format!("no host has tried since {since}, or none has reached the store");
+    let headline =
+        format!("no host has tried to run it since {since}, or none has reached the store");
     let step = match last_host(facts, schedule) {
         Some(host) => format!("check that cron is running on {host}, which ran it last"),
         None => "check that cron is running on its hosts".to_owned(),
@@ -369,7 +370,7 @@ fn stopped_runs(facts: Facts<'_>, last_run: &Entry, since: &str) -> Diagnosis {
     let headline = format!("since {since}, {stopped}{failed}, last on {host}");
     let step = match last_run.revoker() {
         Some(operator) => format!("ask {operator}, who stopped the last run with force-release"),
-        None => "if nobody meant to stop it, check whether its caller times it out".to_owned(),
+        None => "if nobody meant to stop it, check whether its caller has a timeout".to_owned(),
     };
 
     let resolve = NextStep::Command(suggestions::resolve(facts));
@@ -407,7 +408,7 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
     let mut headline = if schedule.job.has_recorded_interruption() {
         format!("the last run was interrupted at {failed_at}")
     } else if failure.exit.is_none() && schedule.job.has_begun_run_since_last_end() {
-        format!("a run ended without success at {failed_at}")
+        format!("a run ended unsuccessfully at {failed_at}")
     } else {
         format!("the last run failed at {failed_at}")
     };

@@ -281,16 +281,16 @@ fn each_trouble_has_its_word_and_its_step() {
     let table = "\
         ok 5d, ok 4d, ok 3d, held 2d, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 is next in line); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; db-1 is next in line); if it is only slow: give the job a --timeout that allows for such runs)
         daily, ok 3d, no-history, held 2d, blocked, waiter
             STUCK: held for 2d by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give its line a --timeout and a --grace that allow for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; the key stays blocked); if it is only slow: give the job a --timeout and a --grace that allow for such runs)
         ok 5d, ok 4d, ok 3d, slot 3h
             STUCK: held for 3h by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give the job a --timeout that allows for such runs)
         ok 5d, long 4d, ok 3d, ok 2d, held 13h
             STUCK: held for 13h by deploy@web-2, usually 50m
-            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give its line a --timeout that allows for such runs)
+            check its progress in its log, or with 'pstree -ap 27891' on web-2 (if it hangs: dblock force-release k (stops ./job.sh on web-2; nobody is waiting); if it is only slow: give the job a --timeout that allows for such runs)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             start the job again (as deploy on a host that is up; if it need not run again: dblock resolve k --reason TEXT)
@@ -304,10 +304,10 @@ fn each_trouble_has_its_word_and_its_step() {
             HOST DIED: started at <5h> by deploy@web-2, which then died or could not reach the store
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up; first export any variables that the job needs)
         cron, ok 29h
-            NOT TRIED: no host has tried since <29h>, or none has reached the store
+            NOT TRIED: no host has tried to run it since <29h>, or none has reached the store
             check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; or, for a file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
         cron, ok 53h, failed 29h, no-history
-            NOT TRIED: no host has tried since <29h>, or none has reached the store
+            NOT TRIED: no host has tried to run it since <29h>, or none has reached the store
             check that cron is running on web-2, which ran it last (if its time was edited: crontab -l | dblock crontab --declare; or, for a file: dblock crontab --declare /etc/cron.d/FILE; if it was renamed or removed: dblock retire k)
         ok 3h, failed 2h, failed 1h
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
@@ -323,10 +323,10 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: web-2 is running it now
         stopped 2h, stopped 1h
             FAILING: since <2h>, 2 runs were stopped before they finished, last on web-2
-            if nobody meant to stop it, check whether its caller times it out (if it need not run again: dblock resolve k --reason TEXT)
+            if nobody meant to stop it, check whether its caller has a timeout (if it need not run again: dblock resolve k --reason TEXT)
         failed 2h, stopped 1h
             FAILING: since <2h>, 1 run was stopped before it finished, and 1 failed, last on web-2
-            if nobody meant to stop it, check whether its caller times it out (if it need not run again: dblock resolve k --reason TEXT)
+            if nobody meant to stop it, check whether its caller has a timeout (if it need not run again: dblock resolve k --reason TEXT)
         cron, ok 29h, stopped 5h
             FAILING: the last run was interrupted at <5h> on web-2 (exit 3)
             cd /srv && dblock run --key k --every 'CRON_TZ=UTC 0 2 * * *' --trigger manual -- ./job.sh (as deploy on web-2; first export any variables that the job needs)

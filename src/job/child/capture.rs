@@ -85,7 +85,7 @@ fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> 
             return Err(error.into());
         }
         if pipe.limit() == 0 {
-            return Err(CaptureError::Failed("it prints more than 64 KiB".into()));
+            return Err(CaptureError::Failed("it printed more than 64 KiB".into()));
         }
 
         match status {
@@ -118,7 +118,7 @@ mod tests {
     fn only_a_success_with_at_most_64_kib_counts() {
         let printing = |bytes| result_of(&format!("yes | head -c {bytes}"), LIMIT);
         assert_eq!(printing(65_536).map(|text| text.len()), Ok(65_536));
-        assert_eq!(printing(65_537), Err("it prints more than 64 KiB".into()));
+        assert_eq!(printing(65_537), Err("it printed more than 64 KiB".into()));
 
         let failed = result_of("echo half; exit 3", LIMIT);
         assert_eq!(failed, Err("exit status: 3".into()));

@@ -31,7 +31,7 @@ pub struct Calendar {
 
 impl Calendar {
     /// The error for fields such as `0 0 31 2 *`, which people write to switch a job off.
-    pub(crate) const NEVER: &str = "this date never comes";
+    pub(crate) const NEVER: &str = "this date never occurs";
 
     /// Returns the text without the zone.
     pub(crate) fn fields(&self) -> &str {

@@ -126,7 +126,7 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
 
     match refusal.code {
         UNAUTHENTICATED => no_login(
-            "it rejects the token that it has just issued; give all members the same --auth-token",
+            "it rejected a token that it had just issued; give all members the same --auth-token",
         ),
         INVALID if says("authentication failed") => {
             no_login("the user or the password is wrong; check 'dblock config show'")
@@ -146,7 +146,7 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
              started without --enable-grpc-gateway=false",
         ),
         0 if says("CommonName") => denied(
-            "has accounts, so its gateway refuses a client certificate with a common name: use \
+            "has authentication enabled, so its gateway refuses a client certificate with a common name: use \
              one without (ssl-cert)",
         ),
         0 if says("HTTPS") => Unreachable(format!(
@@ -178,7 +178,7 @@ fn trouble(server: &Server, refusal: &GatewayError) -> String {
         ("timed out", slow, HEALTH),
         ("deadline exceeded", slow, HEALTH),
         ("leader changed", "has a new leader", "try again"),
-        ("too many requests", "lags behind its cluster", HEALTH),
+        ("too many requests", "is lagging behind its cluster", HEALTH),
         ("learner", "is a learner", "name voting members in the URL"),
         ("corrupt", "has corrupt data", replace),
     ];

@@ -23,7 +23,7 @@ fn judge(status: &Body) -> Vec<Finding> {
     let space = if is_full {
         Finding::failure(
             "space",
-            "the alarm NOSPACE is raised",
+            "the NOSPACE alarm is active",
             "the server is full: it cannot grant or renew leases",
             "compact and defragment it, then run 'etcdctl alarm disarm';\n\
              to keep it from filling up again, start it with --auto-compaction-retention=1h",

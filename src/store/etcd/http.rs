@@ -97,7 +97,7 @@ fn read_head(stream: &mut impl Read, mut call: Call<RecvResponse>) -> io::Result
 }
 
 fn invalid(_: Error) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "its answer is not HTTP")
+    io::Error::new(io::ErrorKind::InvalidData, "its response is not HTTP")
 }
 
 /// Reads more. Returns whether there was any.

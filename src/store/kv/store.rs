@@ -383,7 +383,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
             .remove(&request.slot)
             .filter(|row| row.grant.owner == request.owner);
         let Some(Row { grant, .. }) = &self.own else {
-            let text = "the server's response lacks the lease that it has granted";
+            let text = "the server's response does not include the lease it granted";
             return Err(StoreError::Unavailable(text.to_owned()));
         };
         Ok(Acquired::granted(

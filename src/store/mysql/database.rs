@@ -55,7 +55,7 @@ impl Database {
         let locks_row = match fields.get(Field::Lock) {
             None => false,
             Some("row") => true,
-            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'row', if it is given")),
+            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'row', if set")),
         };
 
         let is_localhost =

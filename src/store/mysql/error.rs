@@ -64,7 +64,7 @@ pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
     }
     let Some(cause) = stream_error(error) else {
         return Unavailable(format!(
-            "{server} sent an invalid response; check any proxy in between"
+            "{server} sent an invalid response; check any proxy in front of it"
         ));
     };
 
@@ -107,7 +107,7 @@ fn refusal(sent: &MySqlError, server: &Server) -> StoreError {
             "{TABLES_ARE_MISSING} on {server}: {text}; {advice}"
         )),
         (Meaning::Schema, 1054) => tables(format!("on {server} are from an earlier version")),
-        (Meaning::Schema, _) => tables(format!("on {server} do not fit dblock's schema")),
+        (Meaning::Schema, _) => tables(format!("on {server} do not match dblock's schema")),
     }
 }
 

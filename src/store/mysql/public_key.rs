@@ -137,7 +137,9 @@ YQIDAQAB
 
     #[test]
     fn rejects_non_rsa_keys() {
-        let other = rcgen::KeyPair::generate().expect("a key").public_key_pem();
+        let other = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .expect("a key")
+            .public_key_pem();
         let short = KEY.replace("YQIDAQAB\n", "");
         for text in ["", "x", &other, &short, &KEY.replace("MIIB", "MIIA")] {
             assert!(parse(text.as_bytes()).is_none(), "{text}");

@@ -214,7 +214,7 @@ pub(super) fn finding(settings: &Values) -> Option<Finding> {
     Some(Finding::warning(
         "lock",
         "'lock=row' has no effect on Percona XtraDB Cluster",
-        "the lease alone decides, so a clock that is set forward can end it early",
+        "only the lease protects the job, and setting the clock forward can end it early",
         "remove 'lock=row' from the URL",
     ))
 }

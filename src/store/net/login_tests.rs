@@ -55,7 +55,7 @@ fn assert_no_fall_back_to_plain_text(scheme: &str) {
 
     for parameters in ["ssl-mode=required", "ssl-ca=$DIR/ca.pem", "ssl-fp=00"] {
         let (outcome, received) = first_call(&files, scheme, parameters, answering(NONSENSE, None));
-        assert_outcome(outcome, Err("its answer is not TLS"), parameters);
+        assert_outcome(outcome, Err("its response is not TLS"), parameters);
         assert!(!received.contains(PASSWORD), "{parameters}");
     }
 }

@@ -162,7 +162,7 @@ impl Read for Socket {
         self.room = self
             .room
             .checked_sub(length as u64)
-            .ok_or_else(|| io::Error::other("the answer is too long"))?;
+            .ok_or_else(|| io::Error::other("the response is too long"))?;
         Ok(length)
     }
 }

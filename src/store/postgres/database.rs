@@ -47,7 +47,7 @@ impl Database {
         let locks_session = match fields.get(Field::Lock) {
             None => false,
             Some("session" | "row") => true,
-            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'session', if it is given")),
+            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'session', if set")),
         };
         let binding = match fields.with_origin(Extra::ChannelBinding) {
             None | Some(("prefer", _)) => Binding::Prefer,

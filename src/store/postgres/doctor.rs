@@ -213,9 +213,9 @@ fn encoding(facts: &ServerFacts) -> Finding {
 
 fn pool(facts: &ServerFacts) -> Finding {
     let seen = if facts.is_pooled {
-        "a connection pooler is in between, so waiters poll"
+        "the connection goes through a pooler, so waiters poll"
     } else {
-        "Pgpool-II is in between"
+        "the connection goes through Pgpool-II"
     };
     let advice = "a job that fills the pool is stopped, unless dblock has its own pool or account";
     Finding::fine("pool", format!("{seen}; {advice}"))
@@ -230,7 +230,7 @@ fn connections(facts: &ServerFacts) -> Finding {
     let seen = format!("{used} of the {scope}'s {limit} in use");
     Finding::fine("connections", seen).warn_if(
         quota.percent_used() >= 80,
-        "when none is free, no job starts, and running jobs can be stopped",
+        "when no connection is free, no job starts, and running jobs can be stopped",
         match scope.as_str() {
             "server" => "raise max_connections, or find out which clients are using them",
             _ => "raise its CONNECTION LIMIT, or find out which clients are using them",

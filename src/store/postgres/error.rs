@@ -95,7 +95,7 @@ impl ServerError {
             Meaning::Denied => Denied(format!("{server} refuses: {text}")),
             Meaning::Missing => Schema(format!("{TABLES_ARE_MISSING} on {server}: {text}")),
             Meaning::Unfit => Schema(format!(
-                "the tables on {server} do not fit dblock's schema: {text}"
+                "the tables on {server} do not match dblock's schema: {text}"
             )),
         }
     }
@@ -140,8 +140,8 @@ const OUTAGES: [&str; 3] = [
 #[rustfmt::skip]
 const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
-    ("08P01", "client connections exceeded", Meaning::Full, "raise that limit of the pool"),
-    ("XX000", "(EMAXCONN", Meaning::Full, "raise that limit of the pool"),
+    ("08P01", "client connections exceeded", Meaning::Full, "raise that limit in the pool's settings"),
+    ("XX000", "(EMAXCONN", Meaning::Full, "raise that limit in the pool's settings"),
     ("42704", "idle_session_timeout", Meaning::Denied, "lock=session needs PostgreSQL 14 or newer"),
     ("08P01", "authentication failed", Meaning::Denied, LOGIN),
     ("08P01", "login rejected", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
@@ -195,7 +195,7 @@ impl Fault {
         match self {
             Self::Io(error) => net::lost(server, error),
             Self::Invalid => Unavailable(format!(
-                "{server} sent an invalid response; check any proxy in between"
+                "{server} sent an invalid response; check any proxy in front of it"
             )),
             Self::Sent(error) if before_commit && !error.is_fatal => error.explain(server),
             Self::Sent(error) => Unavailable(error.explain(server).to_string()),

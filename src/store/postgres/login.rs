@@ -29,7 +29,7 @@ const NO_DIRECT_TLS: &str = "it does not answer a login that begins in plain tex
 /// The check of the lock table needs the type `regcollation`, which came with this version.
 const OLDEST_VERSION: u32 = 13;
 
-const UNSUPPORTED: &str = "asks for a login that dblock does not support, such as GSSAPI or \
+const UNSUPPORTED: &str = "asks for a login method that dblock does not support, such as GSSAPI or \
                            OAuth; allow scram-sha-256 in its pg_hba.conf";
 
 fn unsuitable(why: &str) -> Fault {

@@ -279,7 +279,7 @@ fn each_sslmode_verifies_what_it_promises() {
 fn messages_in_plain_text_do_not_count_once_tls_is_agreed() {
     for (injected, expected) in [
         (Vec::new(), Ok(())),
-        (welcome(), Err("its answer is not TLS")),
+        (welcome(), Err("its response is not TLS")),
     ] {
         let (outcome, _) = try_login("sslmode=require", move |client: &mut Client| {
             read_untagged(client)?;
@@ -363,7 +363,7 @@ fn an_unknown_mechanism_or_a_second_request_for_the_password_is_refused() {
     };
 
     for (method, reason) in [
-        (unknown, "a login that dblock does not support"),
+        (unknown, "a login method that dblock does not support"),
         (asking_twice, "does not speak the PostgreSQL protocol"),
     ] {
         let (outcome, received) = try_login("", postgres(None, method));

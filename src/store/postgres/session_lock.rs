@@ -31,7 +31,7 @@ pub(super) fn take(
 ) -> Result<bool> {
     if client.is_pooled()? {
         return Err(StoreError::Denied(format!(
-            "{client} is a connection pool, where 'lock=session' locks nobody out: connect to the \
+            "{client} is a connection pool, where 'lock=session' has no effect: connect to the \
              server itself, or remove it from the URL"
         )));
     }

@@ -92,7 +92,7 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     }
 
     if stops {
-        let seen = "a snapshot that fails stops all writes";
+        let seen = "a failed snapshot stops all writes";
         let why = "if the disk is full, no lease is renewed and all jobs are stopped";
         let remedy = "set stop-writes-on-bgsave-error to no";
         findings.push(Finding::warning("snapshots", seen, why, remedy));
@@ -138,7 +138,7 @@ fn replication(asked: u32, info: &str) -> Finding {
     let remedy = format!("write replicas={} in the URL", count.div_ceil(2));
     if asked > count {
         let remedy = format!("start the missing replicas, or {remedy}");
-        Finding::failure("replicas", seen, "no lease is confirmed", remedy)
+        Finding::failure("replicas", seen, "leases cannot be confirmed", remedy)
     } else if asked == 0 && count > 0 {
         let why = "even a planned failover can repeat a job or lose a block; if the network splits, \
                    each side may run the job";

@@ -148,7 +148,7 @@ pub(crate) fn renewed(
     });
     if contradicts {
         return Err(StoreError::Unavailable(format!(
-            "the answers of {server} contradict each other: is it a lagging replica?"
+            "{server} gave contradictory answers: is it a lagging replica?"
         )));
     }
     Ok(Renewed::Lost(rows))

@@ -178,7 +178,7 @@ pub(crate) trait Tables {
         }
 
         let why = "it grows until 'dblock gc' deletes old entries";
-        let remedy = "to let runs delete what is older than history-keep (default:\n\
+        let remedy = "to let runs delete entries older than history-keep (default:\n\
                       two years), run as an administrator: dblock init --trim-history";
         if is_large {
             let seen = format!("the history has more than {LARGE} entries");

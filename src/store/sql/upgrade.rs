@@ -57,7 +57,7 @@ pub(crate) fn incomplete(additions: &[Addition], remedy: String) -> Option<Findi
     let why = if additions.iter().any(Addition::is_index) {
         "locks work, but searches are slow without their index, and missing columns are not filled"
     } else {
-        "locks work, but these facts are not recorded"
+        "locks work, but these details are not recorded"
     };
     let seen = format!("the tables lack {names}");
     Some(Finding::warning(CHECK, seen, why, remedy))

@@ -69,7 +69,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
                 Some(pid) => {
                     format!("process {pid} was paused while it used the file; resume or kill it")
                 }
-                None => "another process keeps it locked; lslocks shows which".to_owned(),
+                None => "another process keeps it locked; lslocks shows which one".to_owned(),
             };
             StoreError::Transient(format!("the lock file {file} is busy: {why}"))
         }

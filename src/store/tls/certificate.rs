@@ -82,7 +82,7 @@ impl<'a> Certificate<'a> {
         let algorithm = unsupported_algorithm(&self.fields.signature_algorithm, key);
         format!(
             "is signed with {algorithm}, which dblock cannot verify; have it signed with SHA-256 \
-             or SHA-384 by a key of RSA, P-256 or P-384"
+             or SHA-384 using an RSA, P-256 or P-384 key"
         )
     }
 
@@ -170,7 +170,7 @@ impl<'a> Certificate<'a> {
         } else if usage.is_some_and(|usage| !usage.key_cert_sign()) {
             Some("is not a certificate authority (keyUsage lacks keyCertSign)")
         } else if longest.is_some_and(|longest| below > longest as usize) {
-            Some("allows fewer authorities below it (pathlen)")
+            Some("does not allow this many intermediate authorities (pathlen)")
         } else {
             None
         }

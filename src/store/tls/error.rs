@@ -53,10 +53,10 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
         }
         Error::AlertReceived(alert) => explain_alert(*alert),
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-            temporary("its answer is not TLS; check the port, and that the server has TLS on it")
+            temporary("its response is not TLS; check the port, and that TLS is enabled on it")
         }
         Error::FailedToGetRandomBytes => {
-            permanent("this host provides no random numbers; allow the system call getrandom")
+            permanent("this host cannot generate random numbers; allow the system call getrandom")
         }
         _ => temporary("its TLS messages are invalid; check the server and any proxy in between"),
     })
@@ -146,7 +146,7 @@ fn other_problem(why: &CertificateError) -> &'static str {
     } else if debug.contains("CriticalExtension") {
         "has an unknown critical extension"
     } else if debug.contains("Constraint") {
-        "is not one that its authority may issue"
+        "is outside what its authority is allowed to issue"
     } else {
         "cannot be verified"
     }

@@ -194,7 +194,7 @@ impl Tls {
         };
         let config = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&versions(&self.fields))
-            .map_err(|_| UrlError::new("this build supports no TLS version"))?
+            .map_err(|_| UrlError::new("this build does not support any TLS version"))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
 

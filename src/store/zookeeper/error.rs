@@ -49,7 +49,9 @@ pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreE
              setquota"
         )),
         SESSION_EXPIRED | SESSION_MOVED => Transient(it("has ended the session: try again")),
-        THROTTLED => Transient(it("has too many requests: try again, or lower its load")),
+        THROTTLED => Transient(it(
+            "is receiving too many requests: try again, or lower its load",
+        )),
         CONNECTION_LOSS | TIMEOUT => Unavailable(it(
             "got no answer from its ensemble: more than half of the servers must be up",
         )),

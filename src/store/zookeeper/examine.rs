@@ -34,7 +34,7 @@ fn sessions(longest: Duration) -> Finding {
         Finding::warning(
             "sessions",
             seen,
-            "a lease cannot be longer, and dblock refuses its default --ttl",
+            "a lease cannot outlast the session timeout, so dblock refuses its default --ttl",
             "raise maxSessionTimeout, or set a shorter --ttl",
         )
     }

@@ -87,7 +87,7 @@ impl AlertItem {
                         format!("It succeeded at {at} on {}", run.host)
                     }
                     (None, None) if from == Notification::RESTARTED => {
-                        "You will hear more only if that run fails".to_owned()
+                        "You will be alerted again only if that run fails".to_owned()
                     }
                     (None, None) => "It no longer needs attention".to_owned(),
                 };

@@ -269,7 +269,7 @@ impl<'a> Sections<'a> {
         if !self.troubles.is_empty() {
             let more = cut_to_fit(&mut self.troubles, &mut room).len();
             if more > 0 {
-                text += &format!("{more} more in trouble. ");
+                text += &format!("{more} more with problems. ");
             }
             text += WHAT_TO_DO;
         }

@@ -44,7 +44,7 @@ job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
   do now    check its progress in its log, or with 'pstree -ap 27891' on web-2
   if hung   dblock force-release job-42
             stops ./job.sh on web-2; db-1 is next in line
-  if slow   give its line a --timeout and a --grace that allow for such runs
+  if slow   give the job a --timeout and a --grace that allow for such runs
 
 KEY     STATE  FOR  ALIVE   HOLDER
 job-41  held   7s   manual  deploy@web-2
@@ -94,7 +94,11 @@ fn any_number_of_keys_fits_on_one_screen() {
                 text.lines().all(|line| line.chars().count() <= 60),
                 "{text}"
             );
-            assert_eq!(text.contains("26 more in trouble"), stuck == 43, "{text}");
+            assert_eq!(
+                text.contains("26 more with problems"),
+                stuck == 43,
+                "{text}"
+            );
         }
     }
 }

@@ -469,7 +469,7 @@ fn an_alert_with_notifications_fails_if_it_cannot_get_the_lock() {
     let alert = fleet.store.shell(line).env("DBLOCK_URL", &fleet.url).run();
     alert
         .code(69)
-        .one_line(&["no host has sent the pending alerts"]);
+        .one_line(&["no host sent the pending alerts"]);
 }
 
 #[test]

@@ -197,7 +197,7 @@ fn fails_after_the_run(store: &TestStore) {
         }
     });
     assert_eq!(found, "77\n");
-    outside(&held).run().code(77).one_line(&["has ended"]);
+    outside(&held).run().code(77).one_line(&["has exited"]);
     // The same number, another lease.
     let gate = store.gate();
     let mut next = shown(store, "30s", &gate.wait()).start();

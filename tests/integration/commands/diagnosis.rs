@@ -137,7 +137,12 @@ fn doctor_explains_once_and_counts_the_jobs_that_it_leaves_out() {
     for key in ["a", "b", "c", "d", "e", "f"] {
         store.run(key).arg("--every=1h").job("false").run().code(1);
     }
-    let text = shows(&store, "doctor", 0, "\n1 more in trouble: dblock status\n");
+    let text = shows(
+        &store,
+        "doctor",
+        0,
+        "\n1 more with problems: dblock status\n",
+    );
     assert_eq!(text.matches("The locks work").count(), 1, "{text}");
     assert_eq!(text.matches(": FAILING. ").count(), 5, "{text}");
 }

@@ -414,7 +414,7 @@ fn after_ctrl_c_the_revocation_stands_and_the_answer_names_the_next_host() {
     terminal.line("dblock force-release k --yes");
     terminal.expect("waiting for");
     terminal.key(CTRL_C);
-    terminal.expect("the revocation stands");
+    terminal.expect("the lease stays revoked");
     terminal.prompt();
     assert_eq!(terminal.status(), 130);
     await_state(&store, "revoked");

@@ -98,7 +98,7 @@ fn scheduler_in_another_zone_is_named_by_its_offset(fleet: &Fleet) {
         let start = fleet.at(&format!("01-13 {hour}:00+00")).dropped(line);
         start.one_line(&["starts do not fit --every", "CRON_TZ="]);
     }
-    fleet.check_says(1, &["they would fit at UTC-05:00"]);
+    fleet.check_says(1, &["the times would match at UTC-05:00"]);
 }
 
 fn copied_line_is_a_second_job(fleet: &Fleet) {
@@ -357,7 +357,7 @@ fn late_or_rare_starts_do_not_blame_cron(fleet: &Fleet) {
     }
     fleet
         .at("01-11 08:00")
-        .check_says(2, &["would fit at UTC+02:00"]);
+        .check_says(2, &["would match at UTC+02:00"]);
 
     // Five fields that start it less often.
     fleet.dblock("retire $K").code(0);

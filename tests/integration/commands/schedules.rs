@@ -319,7 +319,7 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
     assert!(
         alarm
             .text()
-            .contains("no host has tried since Thu 02:00 CET"),
+            .contains("no host has tried to run it since Thu 02:00 CET"),
         "{alarm:?}"
     );
     assert!(fleet.runs(weekdays));

@@ -57,8 +57,10 @@ fn an_unknown_section_leads_to_those_that_exist() {
         let output = show_settings(&format!("[{name}]\\nttl = '1m'"), "600");
         output
             .code(78)
-            .one_line(&[&format!("no section [{name}]"), "[run] and [[key]]"]);
+            .one_line(&[&format!("no section [{name}]"), "[run] or [[key]]"]);
     }
+    let misspelt = show_settings("[[keys]]\\nmatch = '*'", "600");
+    misspelt.code(78).one_line(&["no section", "[[key]]"]);
     show_settings("[run]\\nttl = '1m'", "600").code(0);
 }
 

@@ -80,7 +80,7 @@ fn a_nested_lock_by_hand_of_the_same_key_is_busy_at_once(store: &TestStore) {
     output.code(7).stdout("").quiet();
     let script = "exec dblock acquire -k k -w --slots 2";
     let output = outer(store, "k", &["--slots", "3"], script).run();
-    let words = ["--slots 3", "--slots 2", "must give the same number"];
+    let words = ["--slots 3", "--slots 2", "must specify the same number"];
     output.code(78).stdout("").one_line(&words);
     // Another key, and another slot, are other locks.
     let script = "dblock acquire -k other && dblock acquire -k k --slots 3 --slot-by b";

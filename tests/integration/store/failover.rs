@@ -217,7 +217,7 @@ fn job_survives_a_briefly_read_only_server() {
     let lines: Vec<_> = output.stderr.lines().collect();
     assert_eq!(lines.len(), 2, "one warning and its end: {lines:?}");
     assert!(lines[0].contains("read-only"), "{lines:?}");
-    assert!(lines[1].contains("works again"), "{lines:?}");
+    assert!(lines[1].contains("is working again"), "{lines:?}");
     store.assert_free("k");
 
     // A caller without a lease fails at once.

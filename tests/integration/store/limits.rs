@@ -470,7 +470,7 @@ fn run_survives_a_briefly_locked_table() {
     let output = running
         .wait()
         .code(5)
-        .says(&["Lock wait timeout", "works again"]);
+        .says(&["Lock wait timeout", "is working again"]);
     assert_eq!(output.stderr.lines().count(), 2, "{}", output.stderr);
     store.assert_free("k");
 }

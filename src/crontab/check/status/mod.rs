@@ -71,7 +71,7 @@ fn problem(rule: Rule) -> &'static str {
         Rule::Background => "the job runs in the background",
         Rule::Pipe => "a pipe hides the job's exit status",
         Rule::LaterCommand => "dblock sees only the last command's exit status",
-        Rule::Ping => "a request that fails would fail the finished job",
+        Rule::Ping => "a failed request would mark the finished job as failed",
         Rule::CurlWithoutFail => "curl lacks --fail",
     }
 }

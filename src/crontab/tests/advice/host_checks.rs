@@ -52,7 +52,11 @@ fn an_entry_that_would_run_more_often_without_dblock_is_not_advised_to_drop_it()
     for options in ["--once", "--once-per 1d", "--every 02:00 --grace 6h"] {
         let text =
             format!("0 * * * * dblock run -k k {options} -- sh -c './check || exit 0; ./job'");
-        assert_one_note(&notes_on_checks(&text), "use up the run; see CHECKS", &text);
+        assert_one_note(
+            &notes_on_checks(&text),
+            "from running it; see CHECKS",
+            &text,
+        );
     }
 }
 

@@ -182,7 +182,7 @@ fn group(facts: &ServerFacts) -> Finding {
         .warn_if(
             !is_single,
             "each member judges leases by its own clock, and resolves conflicting grants only at \
-             the commit",
+             commit time",
             "use a single primary, or point dblock on every host at the same member",
         )
         .warn_if(
@@ -236,7 +236,7 @@ fn foreign_keys(facts: &ServerFacts) -> Finding {
 fn proxy(_: &ServerFacts) -> Finding {
     Finding::warning(
         "proxy",
-        "two statements reached different sessions of the server",
+        "two statements reached different server sessions",
         "a proxy or pool shares connections: it cannot wake waiters, and may send statements to a \
          replica",
         "connect to the server directly, or route dblock's account to the writer without \

@@ -80,7 +80,7 @@ pub(super) fn writable_replica(_: &ServerFacts) -> Finding {
     Finding::warning(
         REPLICA,
         "the server replicates from another, but is not read-only; no test lock was taken",
-        "dblock takes it for a primary, and a lock that is written to a replica can stop its \
+        "dblock treats it as a primary, and a lock that is written to a replica can stop its \
          replication",
         "unless this is the server that your applications write to, set read_only=ON on it",
     )

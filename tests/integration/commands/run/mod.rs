@@ -717,7 +717,7 @@ fn a_value_behind_a_switch_is_pointed_out() {
     let missing = run("--keep-output on -- echo job").code(127);
     missing.one_line(&["command not found: on; --keep-output takes no value"]);
     let missing = run("--keep-output off -- echo job").code(127);
-    missing.one_line(&["or both words if it means no"]);
+    missing.one_line(&["or remove both to leave it off"]);
     // This is how yes(1) ends by itself.
     let advised = run("--verbose yes --version").code(0);
     advised.says(&["--verbose takes no value, so 'yes' runs"]);

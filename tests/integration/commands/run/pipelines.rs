@@ -227,7 +227,7 @@ fn waiting_writer_goes_before_later_readers(host: &Host) {
     let writer = start("", "writer");
     host.await_waiters("k", 1);
     let late = host.call("run -k k --shared true").run().code(75);
-    late.one_line(&["once its shared holders have left"]);
+    late.one_line(&["once its shared holders have finished"]);
     let rows = host.ok("status k --json").json();
     let shared = rows.as_array().expect("rows").iter();
     assert_eq!(Vec::from_iter(shared.map(|row| &row["shared"])), [true; 2]);

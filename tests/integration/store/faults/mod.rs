@@ -402,7 +402,7 @@ fn assert_reported(said: &str, end: &End, times: Times, facts: &str) {
         assert_ne!(said, "", "no word of the reason: {facts}");
     }
     if end.status == STATUS && end.left == Left::Nothing && times == Times::Once {
-        let over = said.is_empty() || said.contains("works again");
+        let over = said.is_empty() || said.contains("is working again");
         assert!(over, "a word of what is over: {facts}");
     }
 }
