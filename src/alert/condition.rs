@@ -17,7 +17,8 @@ const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
 /// How long the next host may take to begin a job that another host could not start.
 const TAKEOVER: Duration = Duration::from_secs(60);
 
-/// The longest time for which a page waits to see whether a job's next start comes.
+/// The longest period of a job whose alert is held back to see whether cron invokes it at the next
+/// due time.
 const NEXT_START: Duration = Duration::from_secs(5 * 60);
 
 pub(super) enum KeyCondition {
@@ -36,8 +37,9 @@ pub(super) enum KeyCondition {
 }
 
 impl KeyCondition {
-    /// The first rule that applies decides: that for services, a restore, a failure within its `--grace` or a handover,
-    /// maintenance, an outage, and then the diagnosis as it is.
+    /// Returns the key's condition. The first rule that applies decides: that for services, a
+    /// restore, a failure within its `--grace` or a handover, maintenance, an outage, and then the
+    /// diagnosis as it is.
     pub(super) fn of(overview: &Overview, key: &Key, causes: Causes<'_>) -> Self {
         let facts = overview.facts(key);
         let diagnosis = overview.diagnoses.get(key);
@@ -95,8 +97,9 @@ impl KeyCondition {
         })
     }
 
-    /// Leaves a frequent job undecided after one due time without a start, until the next due time and
-    /// the same grace have passed. A short restart of the store costs such a start, and no round sees it.
+    /// Holds back the alert about a frequent job that no host has tried at one due time, until the
+    /// next due time and the same grace have passed. A short restart of the store can cost one
+    /// invocation of the job, without `dblock alert` seeing an outage.
     pub(super) fn unless_next_start_is_near(self, facts: Facts<'_>) -> Self {
         let (Self::Firing(alert), Some(schedule)) = (&self, facts.schedule) else {
             return self;
@@ -158,7 +161,7 @@ fn may_recover_from_failure(facts: Facts<'_>) -> bool {
     let may_recover_within_grace = facts
         .schedule
         .is_some_and(|state| state.job.may_recover_within_grace());
-    // Only `--at-most-once` forbids another start; `--tries` allows one after an interruption.
+    // Only `--at-most-once` forbids another run; `--tries` allows one after an interruption.
     let may_run_again = facts.host_of_only_run().is_none();
     let may_be_taken_over = is_being_handed_over(facts) || has_just_failed_to_start(facts);
     may_run_again && (may_recover_within_grace || may_be_taken_over)
@@ -221,8 +224,8 @@ fn has_just_failed_to_start(facts: Facts<'_>) -> bool {
     failure.was_not_executed() && job.now.since(failure.at) < TAKEOVER && !job.is_overdue()
 }
 
-/// A job without a schedule may never end, even if it lacks `--service`. Once it has run for hours, and for much longer than the
-/// run that failed, the job has got past that fault.
+/// Returns whether a job without a schedule runs like a service, although it lacks `--service`.
+/// Once it has run for hours, and for much longer than the run that failed, it counts as recovered.
 fn is_running_service(facts: Facts<'_>) -> bool {
     if facts.schedule.is_some() {
         return false;

@@ -1,8 +1,9 @@
 //! Keeps trouble that comes and goes in one incident.
 //!
-//! A first failure and a first recovery are sent at once. If trouble returns within [`MEMORY`], that
-//! is sent too, and the job is *flapping*: the incident now stays open, with its daily reminder, until
-//! the job has been *stable* for three times its longest pause between troubles, 3 to 12 hours.
+//! A first failure and a first recovery are sent at once. If trouble returns within
+//! [`FLAP_WINDOW`], that is sent too, and the job is *flapping*: the incident now stays open, with
+//! its daily reminder, until the job has been *stable* for three times its longest pause between
+//! troubles, 3 to 12 hours.
 
 use std::time::Duration;
 
@@ -35,14 +36,15 @@ pub(super) fn stable_for(entry: &LedgerEntry, now: StoreTime) -> Duration {
     now.since(entry.stable_since().unwrap_or(now))
 }
 
-/// Always true of a job that is not flapping.
+/// Returns whether the job has been well for long enough. That is always true if it is not
+/// flapping.
 pub(super) fn is_stable(entry: &LedgerEntry, now: StoreTime) -> bool {
     stable_for(entry, now) >= entry.stability_needed()
 }
 
 /// Two diagnoses may alternate, as when a job hangs until its timeout at each run. After any
 /// diagnosis has been sent twice, one that was sent before does not count as a change for
-/// [`MEMORY`].
+/// [`FLAP_WINDOW`].
 pub(super) fn alternates(entry: &LedgerEntry, kind: DiagnosisKind, now: StoreTime) -> bool {
     entry.has_repeated_a_kind()
         && entry.has_sent(kind.name())

@@ -222,7 +222,7 @@ impl Incident<'_> {
         self.notifications.push(notification(alert));
     }
 
-    /// The counterpart of [`Sent::of`].
+    /// Records in the ledger entry that `alert` was sent. [`Sent::from_entry`] reads that back.
     fn record(&mut self, alert: &Alert) {
         let kind = alert.kind();
         let is_maintenance = alert.severity == AlertSeverity::Info;

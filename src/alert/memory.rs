@@ -1,6 +1,6 @@
-//! What an alert line remembers on its host, because the store cannot: when the store was unavailable, which
-//! maintenance was announced, and what a restore would remove: the last success of each scheduled job,
-//! when each service was last up, and the open incidents.
+//! What `dblock alert` remembers on its host, because the store cannot: when the store was
+//! unavailable, which maintenance was announced, and what a restore would remove: the last success
+//! of each scheduled job, when each service was last up, and the open incidents.
 //!
 //! The JSON is a stored format. Without this memory, `dblock alert` knows no causes, and takes each
 //! diagnosis at face value.
@@ -39,7 +39,8 @@ pub(crate) struct HostMemory {
     /// Version 0.2.3 does not write this field.
     #[serde(skip_serializing_if = "Lineage::is_empty")]
     lineage: Lineage,
-    /// A copy of each key's [`LedgerEntry::last_unserved`], which earlier versions drop from the ledger.
+    /// A copy of each key's [`LedgerEntry::last_unserved_due`], which earlier versions drop from
+    /// the ledger.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     unserved: BTreeMap<String, StoreTime>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

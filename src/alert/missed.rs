@@ -11,7 +11,8 @@ use crate::records::journal::Missed;
 use crate::schedule::MissKind;
 use crate::system::moment::StoreTime;
 
-/// The last gap, which stands for all that were not yet sent.
+/// The last gap of missed due times. Its notification also covers any earlier gaps that were not
+/// sent.
 pub(super) struct NewGap {
     missed: Missed,
     kind: MissKind,

@@ -1,4 +1,4 @@
-//! One start of `dblock alert` on one host: what to read, and the plan that follows.
+//! One invocation of `dblock alert` on one host: what to read, and the plan that follows.
 //!
 //! The recipient gets the changes of keys once for all hosts, because the ledger is shared. Each host
 //! sends `store-down` and `store-up` for itself, because only its own files can record those.
@@ -122,7 +122,8 @@ impl Round {
         }
     }
 
-    /// Goes on with the memory that the line had for the store's [former address](HostMemory::predecessor).
+    /// Goes on with the memory that this host had for the store's [former
+    /// address](HostMemory::find_predecessor).
     ///
     /// An outage at the former address explains what the jobs have missed. But no `store-up` is
     /// sent, because this store may be a copy whose original is still down.

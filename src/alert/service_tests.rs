@@ -416,7 +416,7 @@ fn a_service_that_comes_and_goes_is_flapping() {
 }
 
 #[test]
-fn the_five_minutes_begin_when_a_block_ends() {
+fn the_tolerated_downtime_begins_when_a_block_ends() {
     for block in [Fleet::block, Fleet::block_unnoted] {
         let mut fleet = Fleet::running(2 * MINUTE);
         block(&mut fleet, Some(60 * MINUTE));
@@ -489,7 +489,7 @@ fn only_a_new_grant_undoes_a_retirement() {
 }
 
 #[test]
-fn a_run_without_the_option_does_not_count_as_up() {
+fn a_run_without_the_service_option_does_not_count_as_up() {
     let mut fleet = Fleet::running(2 * MINUTE);
     fleet.stop(0, "exit 0");
     fleet.acquire(0, "laptop");
@@ -608,7 +608,7 @@ fn runs_that_fail_within_a_minute_or_are_stopped_early_page() {
 }
 
 #[test]
-fn a_command_that_exits_with_0_at_once_is_told_what_it_needs() {
+fn the_page_has_advice_for_a_command_that_exits_with_0_at_once() {
     for seconds in [0, 35] {
         let mut fleet = Fleet::new(2 * MINUTE);
         assert_eq!(fleet.keep_restarting(seconds, "exit 0"), ["DOWN Critical"]);

@@ -84,7 +84,7 @@ fn a_first_recovery_is_sent_at_once_and_a_second_after_a_stable_time() {
 }
 
 #[test]
-fn diagnoses_that_alternate_fall_silent_but_a_new_one_is_sent() {
+fn alternating_diagnoses_stop_being_sent_but_a_new_one_is_sent() {
     let mut recipient = Recipient::default();
     let sent =
         [STUCK, FAILING, STUCK, FAILING, STUCK, DIED].map(|events| recipient.after(5, events));
@@ -126,7 +126,7 @@ fn a_reminder_does_not_turn_a_critical_incident_into_a_warning() {
 }
 
 #[test]
-fn a_run_that_is_being_handed_over_is_no_trouble() {
+fn a_run_that_is_being_handed_over_causes_no_alert() {
     let mut recipient = Recipient::default();
     assert_eq!(recipient.after(5, "daily, ok 25h, stopped 1s, waiter"), "");
     assert_eq!(
@@ -180,7 +180,7 @@ fn a_block_that_loses_its_end_becomes_trouble() {
 }
 
 #[test]
-fn a_slow_run_keeps_the_name_that_an_earlier_version_gives_it() {
+fn a_slow_run_is_recorded_as_stuck_for_earlier_versions() {
     const SLOW: &str = "daily, ok 5d, long 4d, ok 3d, ok 2d, held 5h";
     let mut recipient = Recipient::default();
     assert_eq!(recipient.after(5, SLOW), "LATE Critical");
@@ -231,7 +231,7 @@ fn maintenance_hides_no_failure() {
 }
 
 #[test]
-fn a_service_has_recovered_once_it_has_run_for_hours() {
+fn an_undeclared_service_has_recovered_once_it_has_run_for_hours() {
     let mut recipient = Recipient::default();
     assert_eq!(
         recipient.after(5, "failed 2h, failed 1h"),
@@ -251,7 +251,7 @@ fn maintenance_hides_no_dead_host() {
 }
 
 #[test]
-fn a_due_time_that_resolve_has_left_open_is_an_alarm_that_no_earlier_version_ends() {
+fn earlier_versions_cannot_end_the_alert_for_a_due_time_left_open_by_resolve() {
     // It was due six hours ago, and resolved within its grace.
     const OVERDUE: &str = "cron, ok 77h, resolved 350m";
     let mut recipient = Recipient::default();

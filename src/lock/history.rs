@@ -190,7 +190,7 @@ impl Entry {
 
     /// The prefix of the `reason` in the entry that `dblock resolve` adds. It is a stored format.
     const RESOLVED: &str = "resolved: ";
-    /// The prefix of the keys that [`Self::key_of_commands`] returns.
+    /// The prefix of the keys that [`Self::operator_commands_key`] returns.
     const COMMANDS: &str = "dblock-commands-";
 
     /// Returns the entry that `dblock retire` adds.
@@ -217,7 +217,7 @@ impl Entry {
     }
 
     /// Returns the entry for an operator's command on a key, with `what` as its reason. It is stored
-    /// under [`Self::key_of_commands`], and has the key itself in place of a command.
+    /// under [`Self::operator_commands_key`], and has the key itself in place of a command.
     pub(crate) fn of_command(key: &Key, mut by: Claimant, what: &str) -> Self {
         let grant = Grant {
             key: Self::key_of_commands(key),
@@ -244,12 +244,13 @@ impl Entry {
         key.as_str().starts_with(Self::COMMANDS)
     }
 
-    /// Returns whether it is an entry of [`Self::of_command`], as it is stored.
+    /// Returns whether it is an entry of [`Self::for_operator_command`], as it is stored.
     pub(crate) fn is_stored_command(&self) -> bool {
         self.kind == Kind::Block && Self::is_key_of_commands(&self.grant.key)
     }
 
-    /// Moves a stored entry of [`Self::of_command`] back to the key that the command acted on.
+    /// Moves a stored entry of [`Self::for_operator_command`] back to the key that the command
+    /// acted on.
     pub(crate) fn move_to_own_key(&mut self) {
         if self.is_stored_command() {
             self.grant.key = Key::from_store(std::mem::take(&mut self.claimant.command));

@@ -120,7 +120,7 @@ impl Row {
         Self {
             phase: Phase::Blocked,
             kind: Kind::Block,
-            expires_at: length.map_or(i64::MAX, |length| after(now.clock, length)),
+            expires_at: length.map_or(i64::MAX, |duration| after(now.clock, duration)),
             ..Self::released(grant, claimant.clone(), now)
         }
     }

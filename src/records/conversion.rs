@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_answer_about_output_is_one_more_field() {
+    fn keep_output_is_stored_as_an_extra_field() {
         let stored = r#"{"host":"a","at":0,"before":7,"after":8,"reruns":false,"keep_output":true,"one_host":[1],"every_host":[]}"#;
         let answers = codec::decode::<Conversion>(stored);
         assert_eq!(answers.keep_output, Some(true));

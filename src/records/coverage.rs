@@ -32,7 +32,8 @@ pub(crate) struct Coverage {
     pub(super) hang: Option<HangReport>,
 }
 
-/// A line that the alarm no longer follows. It may have been removed, or it may start again.
+/// A crontab line whose schedule another line has replaced, so that it no longer decides when the
+/// job is overdue. It may have been removed from the crontab, or it may run again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct ReplacedLine {
@@ -56,7 +57,7 @@ pub(crate) struct ReplacedLine {
 }
 
 impl ReplacedLine {
-    /// Returns a line that is replaced `since` now, and whose `next` due time has no success yet.
+    /// Returns a line that was replaced at `since`. `next` is its first due time without a success.
     pub(crate) fn of(job: &JobRecords, every: String, since: StoreTime, next: HostTime) -> Self {
         Self {
             every,
@@ -123,7 +124,7 @@ impl LongRun {
 pub(crate) struct Maintenance {
     pub from: StoreTime,
     pub until: StoreTime,
-    /// The id of the start that has reported the block to cron, if one has.
+    /// The id of the invocation that has reported the block to cron, if one has.
     pub(super) reporter: Option<i64>,
 }
 
@@ -137,14 +138,14 @@ impl Maintenance {
     }
 }
 
-/// The last start that has reported to cron that a run hangs, or was interrupted and will not be
-/// retried.
+/// The last invocation that has reported to cron that a run hangs, or was interrupted and will not
+/// be retried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct HangReport {
     /// The token of that run, or 0 if it was not a run of the job.
     pub(super) token: u64,
-    /// The id of the start.
+    /// The id of the invocation.
     pub(super) reporter: i64,
     pub(super) started: HostTime,
 }
@@ -154,8 +155,8 @@ impl Coverage {
         &self.lines
     }
 
-    /// Returns whether the replaced lines know of a success. Earlier versions and runs without `--every`
-    /// succeed without looking at them.
+    /// Returns whether the replaced lines were updated for the success with this token. Earlier
+    /// versions and runs without `--every` succeed without updating them.
     pub(crate) fn knows_of(&self, success: Token) -> bool {
         self.token == success.0
     }
@@ -196,17 +197,19 @@ impl Coverage {
         self.maintenance = maintenance;
     }
 
-    /// Returns whether the start with this id is the one to report the maintenance to cron, and records that.
+    /// Returns whether the invocation with this id is the one to report the maintenance to cron,
+    /// and records that.
     pub(crate) fn claim_maintenance_report(&mut self, start: i64) -> bool {
         let Some(maintenance) = &mut self.maintenance else {
             return true;
         };
-        // A repeated call finds its own start recorded, and gets the same answer again.
+        // A repeated call finds its own invocation recorded, and gets the same answer again.
         *maintenance.reporter.get_or_insert(start) == start
     }
 
     /// Like `claim_maintenance_report`, for a `run` of the job, or with `None` for any other
-    /// command on its key. An earlier report counts unless the time of its start `has_expired`.
+    /// command on its key. An earlier report counts unless the time of its invocation
+    /// `has_expired`.
     pub(crate) fn claim_run_report(
         &mut self,
         run: Option<Token>,

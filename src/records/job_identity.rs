@@ -1,8 +1,8 @@
-//! The stored form of what a start was going to run.
+//! The stored form of what an invocation of dblock was going to run.
 
 use serde::{Deserialize, Serialize};
 
-/// The job of one start. It tells two jobs under one key apart.
+/// The job of one invocation. It tells two jobs under one key apart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct JobIdentity {

@@ -14,7 +14,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Now, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
-/// The placeholder for the crontab's checksum if a job is known from a start, and not from a
+/// The placeholder for the crontab's checksum if a job is known from an invocation, and not from a
 /// declaration.
 const NO_CRONTAB: u32 = 0;
 
@@ -28,7 +28,8 @@ pub(crate) struct JobRecords {
     pub interval: Duration,
     /// The host of the last success, and the end of that run.
     pub last_success: Option<(String, StoreTime)>,
-    /// What a person has resolved since the last success. A resolution settles a due time too.
+    /// What a person has resolved since the last success. Like a success, a resolution marks a due
+    /// time as done.
     pub resolution: Option<Resolution>,
     pub(super) note: ScheduleNote,
     pub(super) journal: Journal,
@@ -104,8 +105,8 @@ impl JobRecords {
     }
 
     /// Returns whether this copy may replace the `other` copy in a quorum. It must record the end
-    /// of a later run, and lack nothing newer: its server may have missed a start or a resolution
-    /// since.
+    /// of a later run, and lack nothing newer: its server may have missed an invocation or a
+    /// resolution since.
     #[cfg(any(feature = "net", test))]
     pub(crate) fn supersedes(&self, other: &Self) -> bool {
         let last_news = self.settled_at().max(self.note.failed_at);
@@ -148,7 +149,7 @@ impl JobRecords {
         is_expected && !self.was_ever_settled() && self.note.token == 0
     }
 
-    /// Returns the last due times, in the order of their first starts.
+    /// Returns the last due times, in the order of their first invocations.
     pub(crate) fn due_times(&self) -> &[DueRecord] {
         &self.journal.dues
     }
@@ -223,7 +224,8 @@ impl JobRecords {
         since.max(self.repeats.edit.map(|edit| edit.at))
     }
 
-    /// Expects a new job only after `now`. Every version understands that from a declaration.
+    /// Records that a new job is not expected to run before `now`. That is stored as a declaration,
+    /// because every version understands one.
     pub(crate) fn expect_after(&mut self, now: StoreTime) {
         self.journal.declared = Some(Declaration {
             crontab: NO_CRONTAB,
@@ -314,7 +316,8 @@ impl JobRecords {
         self.journal.command_difference = difference;
     }
 
-    /// Returns whether the scheduler goes by the `CRON_TZ` that it passes on, once a start has shown that.
+    /// Returns whether the scheduler goes by the `CRON_TZ` that it passes on, once an invocation
+    /// has shown that.
     pub(crate) fn is_cron_tz_obeyed(&self) -> Option<bool> {
         self.repeats.is_cron_tz_obeyed
     }

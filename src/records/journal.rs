@@ -1,4 +1,6 @@
-//! What happened at a key's last due times. Versions before 0.2.1 neither show nor obey it.
+//! What happened at a key's last due times. Versions before 0.2.1 neither show nor obey it. An
+//! *invocation* (a "start" in names) is one dblock process for the job, whether or not it runs the
+//! job.
 //!
 //! The journal has to fit into one row, and that of a job with much trouble nearly fills it. A new
 //! field would push out due times, so new facts need a slot of their own.
@@ -38,7 +40,7 @@ pub(super) struct Journal {
     /// The due time of the last success.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) last_due: Option<HostTime>,
-    /// The last due times, in the order of their first starts.
+    /// The last due times, in the order of their first invocations.
     pub(super) dues: Vec<DueRecord>,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) run: Option<RunRecord>,
@@ -62,7 +64,7 @@ pub(super) struct Journal {
 pub(super) struct Declaration {
     /// A checksum of what identifies its crontab.
     pub(super) crontab: u32,
-    /// When its times became known, if that was not through a start.
+    /// When its times became known, if that was not through an invocation.
     pub(super) since: Option<StoreTime>,
     /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
     /// it when it writes the journal.
@@ -82,18 +84,19 @@ pub(super) struct Declaration {
 pub(crate) struct DueRecord {
     #[serde(flatten)]
     pub stamp: Stamp,
-    /// The host of the first start.
+    /// The host of the first invocation.
     pub host: String,
-    /// How many milliseconds after the due time that start came.
+    /// How many milliseconds after the due time that invocation came.
     pub(super) delay: i64,
     /// How far that host's clock was ahead of the store's; 0 if they agreed well enough.
     #[serde(skip_serializing_if = "is_default")]
     pub skew: i64,
-    /// Whether that start says nothing about a mistake of the scheduler: a person made it, or a host
-    /// has a second line on purpose. Version 0.2.1 then draws no conclusion from it either.
+    /// Whether that invocation was deliberate, so that its time is no sign of a wrong schedule: a
+    /// person made it, or the host has a second crontab line on purpose. Version 0.2.1 then draws
+    /// no conclusion from it either.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) manual: bool,
-    /// The starts that found the job still to be done, counted until the queue is full.
+    /// The invocations that found the job still to be done, counted until the queue is full.
     pub(super) starts: u8,
     /// The runs that were interrupted, apart from the last one.
     #[serde(skip_serializing_if = "is_default")]
@@ -101,13 +104,13 @@ pub(crate) struct DueRecord {
     /// Whether a run has succeeded.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) done: bool,
-    /// The last starts that came outside the grace, and ran nothing.
+    /// The last invocations that came outside the grace, and ran nothing.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) dropped: Vec<HostTime>,
 }
 
 impl DueRecord {
-    /// Returns the record of a due time whose first start came at `started`.
+    /// Returns the record of a due time whose first invocation came at `started`.
     pub(crate) fn new(
         stamp: Stamp,
         host: &str,
@@ -125,7 +128,7 @@ impl DueRecord {
         }
     }
 
-    /// Returns the first start.
+    /// Returns when the first invocation for this due time began.
     pub(crate) fn started(&self) -> HostTime {
         self.stamp.at.plus_millis(self.delay)
     }
@@ -139,7 +142,8 @@ impl DueRecord {
         self.done = true;
     }
 
-    /// Returns whether a person or a second line has made the first start, which then shows no mistake.
+    /// Returns whether the first invocation was deliberate: it came from a person or from a second
+    /// crontab line. Its time is then no sign of a wrong schedule.
     pub(crate) fn is_intended(&self) -> bool {
         self.manual
     }
@@ -165,7 +169,8 @@ impl DueRecord {
         self.deaths = count;
     }
 
-    /// Returns the last starts that do not fit `--every`: those that ran nothing, or an early run.
+    /// Returns the last invocations that do not fit `--every`: those that ran nothing, or an early
+    /// run.
     pub(crate) fn dropped(&self) -> &[HostTime] {
         &self.dropped
     }
@@ -179,8 +184,8 @@ impl DueRecord {
         self.dropped.retain(|at| *at != started);
     }
 
-    /// Lists the run's own start as dropped. Earlier versions then find that the starts do not fit
-    /// `--every`, and so report no recovery.
+    /// Lists the run's own invocation as dropped. Earlier versions then find that the invocations
+    /// do not fit `--every`, and so report no recovery.
     pub(crate) fn mark_as_early_run(&mut self) {
         self.dropped = vec![self.started()];
     }
@@ -189,7 +194,7 @@ impl DueRecord {
         self.done && self.dropped == [self.started()]
     }
 
-    /// Returns whether a start after the first has run nothing.
+    /// Returns whether an invocation after the first has run nothing.
     pub(crate) fn has_skipped_starts(&self) -> bool {
         self.dropped.iter().any(|at| *at != self.started())
     }
@@ -225,7 +230,7 @@ pub(crate) struct CommandDifference {
     pub jobs: Option<[JobIdentity; 2]>,
 }
 
-/// The last start whose host disagreed with the store about the time.
+/// The last invocation whose host disagreed with the store about the time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct WrongClock {
@@ -234,7 +239,7 @@ pub(crate) struct WrongClock {
     pub skew: i64,
     /// When it started.
     pub at: StoreTime,
-    /// Whether another start has agreed with the store, which shows that the host is wrong.
+    /// Whether another invocation has agreed with the store, which shows that the host is wrong.
     pub refuted: bool,
     /// The token of the last run by a clock that was ahead.
     pub(super) token: u64,
@@ -374,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_without_a_schedule_is_void() {
+    fn a_journal_without_a_schedule_reads_as_empty() {
         let key = crate::lock::Key::from_store("k".into());
         let row = codec::json_row(&key, JOURNAL_SLOT, r#"{"revision":3}"#, Now::default());
         let rows = Rows::from([(JOURNAL_SLOT, row)]);

@@ -76,7 +76,7 @@ pub(crate) enum SentAs {
     Restore(StoreTime),
 }
 
-/// What an entry says.
+/// The accessors of an entry.
 impl LedgerEntry {
     /// Returns the kind of the open incident, under the name that version 0.2.1 gives it.
     pub(crate) fn open_incident(&self) -> Option<&str> {
@@ -141,7 +141,7 @@ impl LedgerEntry {
         Duration::from_millis(self.details.stable_millis_needed)
     }
 
-    /// Compares the parts that change only with a message.
+    /// Returns whether two entries agree in the fields that change only when a message is sent.
     pub(crate) fn has_sent_the_same_as(&self, other: &Self) -> bool {
         self.trouble == other.trouble
             && self.at == other.at
@@ -157,7 +157,7 @@ impl LedgerEntry {
         self.at = at;
     }
 
-    /// Notes how the incident that [`Self::open`] has recorded was sent.
+    /// Notes how the incident that [`Self::open_incident_as`] has recorded was sent.
     pub(crate) fn note_sent(&mut self, kind: &str, sent_as: SentAs, has_schedule: bool) {
         self.details.last_kind = if self.open_incident() == Some(kind) {
             None
@@ -398,7 +398,7 @@ impl Ledger {
             .is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }
 
-    /// Returns what stands for a recipient in the records of a job.
+    /// Returns the checksum by which a job's records refer to a recipient.
     pub(crate) fn checksum(recipient: &Key) -> u32 {
         crc32fast::hash(recipient.as_str().as_bytes())
     }
@@ -570,7 +570,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_page_of_an_earlier_version_gives_up_details_and_nothing_else() {
+    fn a_full_page_of_an_earlier_version_drops_only_details_to_fit() {
         let names = (0..7).map(|number| format!("job-{number}"));
         let page = LedgerPage {
             revision: 1,
@@ -614,7 +614,7 @@ mod tests {
     }
 
     #[test]
-    fn an_incident_is_held_open_in_the_words_of_earlier_versions() {
+    fn fake_flapping_is_stored_in_fields_that_earlier_versions_read() {
         let mut entry = failing(day(1));
         entry.fake_flapping();
         let text = r#"{"trouble":"FAILING","at":86400000,"story":{"needed":46800000}}"#;

@@ -1,5 +1,5 @@
-//! What a key remembers for `--once` and `--order`. Like a due time, each is a question that a run
-//! asks before it competes, under the lock, and before it gives up: has the key served this start?
+//! What a key remembers for `--once` and `--order`. A run checks this before it asks for the key,
+//! after a grant, and before it gives up, to learn whether another run has made it needless.
 //!
 //! A mark is a hidden row with the claimant of the run that set it. The number of `--order` stands
 //! in place of the command.
@@ -86,7 +86,7 @@ impl Mark {
     }
 }
 
-/// A run's question to its key.
+/// A check of whether a mark makes a run needless. It may also set the mark.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct MarkCheck {
     pub key: Key,
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_higher_number_overtakes() {
+    fn only_a_higher_order_number_makes_a_run_needless() {
         let rows = &mut Rows::new();
         assert_eq!(check(rows, Condition::Order(50), false), None);
         assert_eq!(check(rows, Condition::Order(10), true), None);

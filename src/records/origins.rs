@@ -1,5 +1,6 @@
-//! Where a key's last starts came from. The journal shortens commands and host names, which is
-//! good enough to show them but proves nothing, so this record has digests of the whole ones.
+//! Where a key's last invocations of dblock came from. The journal shortens commands and host
+//! names, which is good enough to show them but proves nothing, so this record has digests of the
+//! whole ones.
 
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +45,7 @@ pub(crate) struct AbsentFavourite {
     pub since: HostTime,
 }
 
-/// The digests of one start. Those of the command include the schema.
+/// The digests of one invocation. Those of the command include the schema.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Origin {
@@ -70,8 +71,8 @@ pub(super) struct RunOrigin {
     pub(super) line: u32,
 }
 
-/// The machines whose starts have differed from the run that served them, in their command or, for
-/// an interval, in their time.
+/// The machines on which an invocation was skipped in favour of a run that differed from it: in its
+/// command or, for an interval, in its time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct WatchList {
@@ -112,7 +113,7 @@ impl WatchList {
     }
 }
 
-/// How a start differs from the run that serves it.
+/// How a skipped invocation differs from the run that has covered its due time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Difference {
     None,
@@ -128,15 +129,16 @@ pub(crate) enum Difference {
 pub(super) struct WatchedMachine {
     #[serde(rename = "m")]
     pub(super) machine: u32,
-    /// Its first start for this due time.
+    /// Its first invocation for this due time.
     #[serde(rename = "s")]
     pub(super) start: Option<Start>,
-    /// Whether one of these starts has differed, so that it is watched at the next due time too.
+    /// Whether one of these invocations has differed, so that it is watched at the next due time
+    /// too.
     #[serde(rename = "d")]
     pub(super) differs: bool,
 }
 
-/// One start of a watched machine. It is stored as an array, to save room.
+/// One invocation of a watched machine. It is stored as an array, to save room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "(u32, u32, HostTime)")]
 pub(crate) struct Start {
@@ -170,7 +172,7 @@ pub(crate) struct DoubleStart {
     pub due: HostTime,
     /// The digests of the first two commands.
     pub commands: [u32; 2],
-    /// Whether the previous due time had a double start too.
+    /// Whether that happened at the previous due time too.
     pub repeated: bool,
 }
 
@@ -200,11 +202,11 @@ impl Origins {
         last_run == Some((line, machine)) || self.other_line == Some((line, machine))
     }
 
-    /// Records a start that has not run the job for `due`. Returns the first recorded start of its machine
-    /// for that due time, which may be this one.
+    /// Records an invocation that has not run the job for `due`. Returns the first recorded
+    /// invocation of its machine for that due time, which may be this one.
     ///
-    /// Recording every start would cost a write for each host. So a machine is watched only once it has
-    /// differed from the run, and until a due time passes at which it does not.
+    /// Recording every invocation would cost a write for each host. So a machine is watched only
+    /// once it has differed from the run, and until a due time passes at which it does not.
     pub(crate) fn watch(
         &mut self,
         due: HostTime,
@@ -250,7 +252,7 @@ impl Origins {
         self.double_start = Some(double_start);
     }
 
-    /// Returns the last start that has reported that no try was left.
+    /// Returns the start time of the last invocation that has reported that no try was left.
     pub(crate) fn last_try_reported(&self) -> Option<HostTime> {
         self.out_of_tries
     }

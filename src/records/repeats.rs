@@ -17,7 +17,8 @@ use crate::system::moment::{HostTime, StoreTime};
 /// The most entries in [`Repeats::begun`], and in [`Repeats::restarts`].
 const ENTRIES_MAX: usize = 3;
 
-/// Early starts that are no further apart than this share the range in [`Repeats::ahead`].
+/// Due times that a fast clock has run early share the range in [`Repeats::ahead`] if they are no
+/// further apart than this.
 const MERGED_WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// The most entries in [`Restart::notified`].
@@ -50,8 +51,9 @@ pub(crate) struct Repeats {
     /// The `--wait` of the line that was run or declared last, in milliseconds. Version 0.2.3 drops it.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) wait: Option<u64>,
-    /// Whether the scheduler goes by the `CRON_TZ` that it passes on, once a start has shown that. If it
-    /// does, a start that would fit the host's own zone must not run the job again.
+    /// Whether the scheduler goes by the `CRON_TZ` that it passes on, once an invocation has shown
+    /// that. If it does, an invocation that would fit the host's own zone must not run the job
+    /// again.
     #[serde(rename = "obeyed", skip_serializing_if = "is_default")]
     pub(super) is_cron_tz_obeyed: Option<bool>,
     /// The first name in the `--prefer` of the scheduler's last run. Version 0.2.4 drops it.
@@ -70,7 +72,8 @@ pub(crate) struct Repeats {
 pub(crate) struct BegunRun {
     #[serde(flatten)]
     pub stamp: Stamp,
-    /// The id of the run's start, by which a repeated call of that start is recognized.
+    /// The id of the invocation that began the run. It lets that invocation recognize its own entry
+    /// when it repeats a call to the store.
     pub start: i64,
     pub host: String,
 }
@@ -117,8 +120,8 @@ impl Repeats {
             .unwrap_or_default()
     }
 
-    /// Forgets all but the last starts under `--at-most-once`, before the job is retired. A host may
-    /// still be waiting for that due time.
+    /// Forgets all but the last invocations under `--at-most-once`, before the job is retired. A
+    /// host may still be waiting for that due time.
     pub(crate) fn retire(rows: &mut Rows, now: Now) {
         let begun = Self::read(rows).begun;
         if begun.is_empty() {
@@ -167,11 +170,11 @@ impl Repeats {
         }
     }
 
-    /// Extends the range of early starts by a due time.
+    /// Adds `due` to the range of due times that a host with a fast clock has run early.
     ///
-    /// All due times in the range count as started. If it reached from today to a start that was a
-    /// year early, the job would not run for that year. So of two starts that are far apart, only the
-    /// nearer one is kept.
+    /// All due times in the range count as started. If it reached from today to a due time that was
+    /// run a year early, the job would not run for that year. So of two due times that are far
+    /// apart, only the nearer one is kept.
     fn add_early_start(
         &mut self,
         due: HostTime,

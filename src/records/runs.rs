@@ -35,7 +35,7 @@ pub(crate) struct Run {
 pub(crate) enum RecordedRunState {
     /// The run is in progress, or its host has died. Only the key's leases show which.
     Unrecorded,
-    /// The run has recorded an interruption, or a later start has found the run dead.
+    /// The run has recorded an interruption, or a later invocation has found the run dead.
     Interrupted,
     /// The run was interrupted, but counts as ended, because it was started manually or by a
     /// version before 0.2.3.
@@ -51,7 +51,7 @@ impl RecordedRunState {
     }
 }
 
-/// What has become of the job of a start that had the lock.
+/// How the job has ended, for an invocation of dblock that had the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum JobEndCause {
     /// The job has had a result of its own.
@@ -176,7 +176,7 @@ impl JobRecords {
     }
 
     /// Returns whether a host with a fast clock has begun an `--at-most-once` run for `due` that is
-    /// too old to be in `only_runs`.
+    /// too old to be in `at_most_once_runs`.
     pub(crate) fn was_begun_ahead_of_time(&self, due: HostTime) -> bool {
         self.repeats
             .ahead
@@ -227,7 +227,8 @@ impl JobRecords {
         self.note.failures = self.note.failures.saturating_add(1);
     }
 
-    /// Records the end of a run for the due time `due`. `start` is the id of the run's start.
+    /// Records the end of a run for the due time `due`. `start` is the id of the invocation that
+    /// ran the job.
     pub(crate) fn finish_run(
         &mut self,
         entry: &Entry,

@@ -27,8 +27,8 @@ pub(super) const RESOLVED: &str = "(resolved)";
 pub(crate) struct ScheduleRow(Row);
 
 impl ScheduleRow {
-    /// Returns the row of a job that becomes known through a start or a declaration. It has no
-    /// times yet.
+    /// Returns the row of a job that becomes known through an invocation or a declaration. It has
+    /// no times yet.
     pub(crate) fn before_any_run(key: &Key, now: Now) -> Self {
         let mut row = Self::blank(key, Token(1), now);
         row.set_note(ScheduleNote::default());

@@ -102,7 +102,8 @@ impl Service {
         self.record.up_until.min(self.now)
     }
 
-    /// Returns a time that never goes back, unless the store does.
+    /// Returns when the service was declared, or last confirmed to be up. This goes back only if
+    /// the store has lost data.
     pub(crate) fn confirmed_at(&self) -> StoreTime {
         self.record.confirmed_at
     }
@@ -256,7 +257,8 @@ pub(crate) struct ServiceReport {
     /// Whether the store has yet to hear of this run. Only such a report declares the service, so a
     /// running holder never undoes `dblock retire`.
     pub is_first: bool,
-    /// Whether the first process has lived for [`PROVEN`] or, if it has ended, [counts](Uptime::counts).
+    /// Whether the first process has lived for [`MIN_UPTIME`] or, if it has ended,
+    /// [counts](Uptime::counts_as_up).
     pub is_proven: bool,
     /// How that process has ended, once it has.
     pub end: Option<String>,

@@ -1,4 +1,4 @@
-//! What settles a due time without a scheduled run: any other success, and `dblock resolve`.
+//! What marks a due time as done without a scheduled run: any other success, and `dblock resolve`.
 
 use std::time::Duration;
 
@@ -11,8 +11,9 @@ use crate::lock::rules::Rows;
 use crate::lock::{Entry, Now, to_millis};
 use crate::system::moment::{HostTime, StoreTime};
 
-/// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes the
-/// last success. An unscheduled one settles only a due time that a scheduled run has already tried.
+/// Records the end of a job in its key's schedule. Any success, even an unscheduled one, becomes
+/// the last success. An unscheduled one marks a due time as done only if a scheduled run has
+/// already tried it.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let Some(period) = entry.every.or(stored_period(rows, entry)) else {
         return;

@@ -57,7 +57,7 @@ pub(crate) struct Suspicion {
     /// The due time at which it arose, and the last one that has confirmed it.
     pub first: HostTime,
     pub last: HostTime,
-    /// The time of the start that has printed this suspicion, if any.
+    /// The time of the invocation that has printed this suspicion, if any.
     pub(super) printed: Option<HostTime>,
     /// Checksums of the recipients that `dblock alert` has notified. Their ledgers cannot hold this,
     /// because version 0.2.1 would remove it.
@@ -166,10 +166,10 @@ impl Variants {
         suspicion.count = suspicion.count.max(count);
     }
 
-    /// Returns the suspicion if no other start has printed it, and records that this one does.
+    /// Returns the suspicion if no other invocation has printed it, and records that this one does.
     pub(crate) fn claim_printing(&mut self, started: HostTime) -> Option<Suspicion> {
         let suspicion = self.suspicion.as_mut()?;
-        // A repeated call finds its own start recorded, and gets the same answer again.
+        // A repeated call finds its own invocation recorded, and gets the same answer again.
         let printed_by = *suspicion.printed.get_or_insert(started);
         if printed_by != started {
             return None;

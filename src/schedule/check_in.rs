@@ -1,5 +1,5 @@
-//! Records a start of a scheduled job: first the decision, then the evidence for the advice. Most
-//! starts in a fleet show nothing new, and so write nothing.
+//! Records an invocation of a scheduled job: first the decision, then the evidence for the advice.
+//! Most invocations in a fleet show nothing new, and so write nothing.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::records::repeats::BegunRun;
 use crate::records::{JobRecords, RecordedRunState, Run, ScheduleRow};
 
 impl CheckIn {
-    /// Records the start, and returns the schedule state with the answer.
+    /// Records the invocation, and returns the schedule state with the answer.
     pub(crate) fn apply(&self, rows: &mut Rows, now: Now) -> ScheduleState {
         let stored_row = ScheduleRow::read(rows);
         let is_unknown_job = stored_row.is_none();
@@ -32,14 +32,14 @@ impl CheckIn {
         let is_arriving_or_running = is_first_call || decision.begins_run(self.stage).is_some();
         let answer = state.record(self.stage, decision, holders);
 
-        // The first start creates the job's schedule, unless the key has an earlier run that still
-        // counts, as after `retire`. A new schedule would lack that run's success, and would soon
-        // report the job as overdue.
+        // The first invocation creates the job's schedule, unless the key has an earlier run that
+        // still counts, as after `retire`. A new schedule would lack that run's success, and would
+        // soon report the job as overdue.
         let is_done = matches!(answer.skip_reason, Some(SkipReason::Done { .. }));
         let has_had_its_run =
             is_done || matches!(answer.skip_reason, Some(SkipReason::AlreadyStarted { .. }));
-        // If the job was retired while this start waited, recreate the schedule only if the start
-        // runs the job.
+        // If the job was retired while this invocation waited, recreate the schedule only if the
+        // invocation runs the job.
         if is_unknown_job && !has_had_its_run && is_arriving_or_running {
             row.clone().write(rows);
             state.job.records.follow_line_of(&answer.start);
@@ -63,8 +63,8 @@ impl CheckIn {
     }
 }
 
-/// Returns whether a job's first start was turned away between due times. That is not a missed run,
-/// because the job did not exist at its due time.
+/// Returns whether a job's first invocation was turned away between due times. That is not a missed
+/// run, because the job did not exist at its due time.
 fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
     let start = &answer.start;
     let is_trial = start.trigger.is_manual() && !start.is_interval();
@@ -74,7 +74,7 @@ fn is_turned_away_between_due_times(answer: &CheckedIn) -> bool {
 }
 
 impl ScheduleState {
-    /// Notes a start in this copy of the records, which the caller stores.
+    /// Notes an invocation in this copy of the records, which the caller stores.
     fn record(&mut self, stage: Stage, decision: Decision, holders: Vec<Holder>) -> CheckedIn {
         let start = &decision.start;
         self.job
@@ -88,7 +88,7 @@ impl ScheduleState {
             self.job.note_zone(start);
         }
 
-        // Before a run begins, because the advice compares the start with the last run.
+        // Before a run begins, because the advice compares the invocation with the last run.
         let mut observer = Observer::new(&mut self.job, &mut self.evidence);
         let mut remarks = observer.observe(stage, &decision, &holders);
 
@@ -121,8 +121,8 @@ impl ScheduleState {
         }
     }
 
-    /// Returns whether another start has reported the block or the run that turns this one away. If not,
-    /// records this start as the reporter.
+    /// Returns whether another invocation has reported the block or the run that turns this one
+    /// away. If not, records this invocation as the reporter.
     fn has_reported_obstacle(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
         if holders.iter().any(|row| row.state == State::Blocked) {
             self.has_reported_block(start, holders)
@@ -131,8 +131,9 @@ impl ScheduleState {
         }
     }
 
-    /// Returns the records with the end of a dead run added, if this start may not take that run over.
-    /// This start has replaced the dead run's lease, the run's only trace in a store without a history.
+    /// Returns the records with the end of a dead host's run added, if this invocation may not
+    /// rerun the job. It has replaced that run's lease, which is the run's only trace in a store
+    /// without a history.
     fn records_after_abandoned_run(&self, stage: Stage, answer: &CheckedIn) -> Option<JobRecords> {
         let skip_reason = answer.skip_reason.as_ref()?;
         let is_forbidden = skip_reason.is_out_of_tries() || *skip_reason == SkipReason::TooLate;
@@ -153,8 +154,8 @@ impl ScheduleState {
 }
 
 impl ScheduledJob {
-    /// Records that a start begins its run. If it restarts an interrupted run, stores that run's
-    /// host in `start.admission.restart_of`.
+    /// Records that an invocation begins its run. If it restarts an interrupted run, stores that
+    /// run's host in `start.admission.restart_of`.
     pub(super) fn begin_run(&mut self, start: &mut ScheduledStart, token: Token) {
         let is_manual = start.trigger.is_manual();
         let limits_starts = start.policy.limits_starts();
@@ -187,7 +188,7 @@ impl ScheduledJob {
             return;
         }
 
-        // This start has the lock, so a run without a result was interrupted.
+        // This invocation has the lock, so a run without a result was interrupted.
         let interruptions = self.runs_without_result(start);
         let record = self.records.record_or_add(start);
         record.set_earlier_interruptions(interruptions);
@@ -211,7 +212,7 @@ mod tests {
     use crate::schedule::fixtures::{TestKey, at, hourly};
 
     #[test]
-    fn the_first_start_makes_the_job_known_and_has_to_run_it() {
+    fn the_first_invocation_makes_the_job_known_and_has_to_run_it() {
         let mut key = TestKey::default();
         let decision = key.arrive(&hourly(60));
         assert_eq!(decision.skip_reason, None);
@@ -220,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_trial_makes_a_job_due_only_from_then_on() {
+    fn a_new_job_whose_manual_invocation_is_refused_is_expected_from_its_next_due_time() {
         for is_busy in [false, true] {
             let (mut key, mut trial) = (TestKey::default(), hourly(90));
             trial.trigger = Trigger::Terminal;
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_was_a_year_ahead_and_a_second_slip_cost_one_due_time() {
+    fn at_most_once_skips_only_one_due_time_after_a_clock_was_ahead_twice() {
         let mut key = TestKey::default();
         let mut runs = |host, due_hour, hour| runs_at_most_once(&mut key, host, due_hour, hour);
         assert!(runs("fast", 8760, 1));
@@ -267,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn retiring_a_job_forgets_its_early_starts_but_not_its_last_ones() {
+    fn retiring_a_job_forgets_runs_begun_ahead_of_time_but_not_its_last_runs() {
         let mut key = TestKey::default();
         for (host, due_hour, hour) in [("fast", 20, 1), ("a", 2, 2), ("a", 3, 3), ("a", 4, 4)] {
             assert!(runs_at_most_once(&mut key, host, due_hour, hour));
@@ -290,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_gives_up_does_not_bring_a_retired_job_back() {
+    fn an_invocation_that_gives_up_does_not_bring_a_retired_job_back() {
         let mut key = TestKey::with_successes(&[60]);
         key.arrive(&hourly(120));
         crate::records::retire(&mut key.rows);
@@ -299,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_at_most_once_refuses_does_not_bring_a_retired_job_back() {
+    fn an_invocation_that_at_most_once_refuses_does_not_bring_a_retired_job_back() {
         let once = |minute| {
             let mut start = hourly(minute);
             start.policy.at_most_once = true;
@@ -314,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_after_the_success_skips_and_writes_nothing() {
+    fn an_invocation_after_the_success_skips_and_writes_nothing() {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         let before = key.rows.clone();
@@ -328,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn four_starts_join_the_queue_and_the_others_poll() {
+    fn four_invocations_join_the_queue_and_the_others_poll() {
         let mut key = TestKey::default();
         let polls = [(); 6].map(|()| key.arrive(&hourly(60)).polls);
         assert_eq!(polls, [false, false, false, false, true, true]);
@@ -339,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_polls_only_while_the_key_is_taken() {
+    fn an_invocation_polls_only_while_the_key_is_taken() {
         let mut key = TestKey::default();
         key.hold(60);
         assert!(key.check_in(&hourly(60), Stage::Polling, 60).polls);
@@ -359,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_learns_the_due_time_of_the_last_success() {
+    fn an_invocation_learns_the_due_time_of_the_last_success() {
         let mut key = TestKey::default();
         assert_eq!(key.arrive(&hourly(60)).start.admission.last_due, None);
         key.run(&hourly(60), 0);
@@ -371,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn one_start_reports_an_interrupted_run_that_gets_no_other() {
+    fn one_invocation_reports_an_interrupted_run_that_will_not_be_restarted() {
         let once = |host, id| {
             let mut start = crate::schedule::fixtures::start(host, "report", 60);
             (start.policy.at_most_once, start.identity.id) = (true, id);

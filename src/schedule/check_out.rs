@@ -61,7 +61,8 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
             if let Some(gap) = before.missed_before(&start) {
                 records.add_gap(gap);
             }
-            // `note_end` settles only a due time with a run that has ended, and this run may have died.
+            // `note_end` marks a due time as done only if a run for it has ended, and that run may
+            // have died.
             if records.run_for(&start).is_some() {
                 records.record_or_add(&start).settle();
             }
@@ -106,8 +107,8 @@ impl ScheduledJob {
         entry.grant.token <= self.records.last_ended() && !settles_due_time
     }
 
-    /// Makes the start's due time the last tried one, so that the next result is recorded against
-    /// it.
+    /// Makes the invocation's due time the last tried one, so that the next result is recorded
+    /// against it.
     pub(super) fn open_due_time(&mut self, start: &ScheduledStart) {
         // Each run after a success begins a new interval.
         let is_new_due_time = self
@@ -164,7 +165,7 @@ impl ScheduledJob {
         rows: &mut Rows,
         now: Now,
     ) {
-        // What is stored will no longer be what was declared.
+        // The stored times will no longer be the declared ones.
         if !self.has_times_of(start, &row) {
             self.records.forget_edit();
         }
@@ -175,7 +176,7 @@ impl ScheduledJob {
         self.records.write(row, rows, now);
     }
 
-    /// Returns whether a start has the stored times and the stored grace.
+    /// Returns whether an invocation has the stored times and the stored grace.
     fn has_times_of(&self, start: &ScheduledStart, row: &ScheduleRow) -> bool {
         let has_same_times = match start.cron_expression() {
             Some(expression) => expression == row.cron_expression(),
@@ -193,7 +194,8 @@ impl ScheduledJob {
         self.now - run.held - run.waited.unwrap_or_default()
     }
 
-    /// If a run is to leave the declared times and grace, returns the state that its own would give.
+    /// If the run may come from an outdated crontab and the declared times and grace are to be
+    /// kept, returns the state that the run's own times would have given. Otherwise returns `None`.
     ///
     /// A run after a declaration may come from a host that the deployment has not reached yet, or
     /// from a command that was copied before it. But the deployment may also have been aborted. So
@@ -227,8 +229,8 @@ impl ScheduledJob {
             .filter(|followed| kept.job.is_expected_no_sooner_than(&followed.job))
     }
 
-    /// Returns whether a run with this due time, which ended at `end`, has left other times in place
-    /// that a declaration had stored.
+    /// Returns whether the run for `due`, which ended at `end`, came from an outdated crontab line,
+    /// so that the declared times were kept instead of its own.
     pub(crate) fn kept_other_times_than(&self, due: HostTime, end: StoreTime) -> bool {
         let was_edited = self.records.edited_at().is_some_and(|edit| edit <= end);
         let calendar = self.calendar.as_ref();
@@ -287,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_or_late_note_takes_nothing_back() {
+    fn a_repeated_or_late_report_of_a_runs_end_changes_nothing() {
         let mut key = TestKey::default();
         for _ in 0..2 {
             key.check_out(&lease(1, 1), 3, &hourly(60), 61);
@@ -363,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repair_settles_a_due_time_and_a_trial_does_not() {
+    fn an_unscheduled_success_covers_a_failed_due_time_but_a_manual_run_does_not_cover_the_next() {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 1), 3, &hourly(60), 61);
         assert!(is_open(&key, 62));

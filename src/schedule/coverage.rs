@@ -104,9 +104,10 @@ impl ScheduleState {
         ReplacedLine::of(&self.job.records, calendar.to_string(), self.job.now, next)
     }
 
-    /// Moves the start of an interval job back to the latest time that the store's clock allows. The
-    /// host's clock is unchecked for intervals, and a fast clock would invent a gap. The store gives only
-    /// an upper bound, because the report of the run's end may have been delayed.
+    /// Moves the invocation time of an interval job back to the latest that the store's clock
+    /// allows. The host's clock is unchecked for intervals, and a fast clock would invent a gap.
+    /// The store gives only an upper bound, because the report of the run's end may have been
+    /// delayed.
     fn without_lead_of_clock(&self, start: &ScheduledStart, entry: &Entry) -> ScheduledStart {
         let waited = entry.waited.unwrap_or_default();
         let latest = (self.job.now - entry.held - waited).taken_as_host_time();
@@ -177,7 +178,7 @@ impl ScheduleState {
         let lately = Missed::between(first.taken_as_store_time(), start);
         let gap = Missed::join(line.missed, lately)?;
 
-        // A repeated call brings the same gap again.
+        // A repeated call to the store computes the same gap again.
         let is_known = self.missed().is_some_and(|known| known.last == gap.last);
         if is_known { None } else { Some(gap) }
     }
@@ -210,8 +211,8 @@ impl ReplacedLine {
 
     /// Returns how close to a due time another line's success must be to cover it. A job that was
     /// moved by a few hours and back has missed nothing, but Monday's run does not cover Sunday's.
-    /// For lines that alternate, the limit is the one by which starts share a run
-    /// (`ScheduledStart::earliest`).
+    /// For lines that alternate, the limit is the one by which invocations share a run
+    /// (`ScheduledStart::cover_window_start`).
     fn reach(&self, start: &ScheduledStart) -> Duration {
         let sharing_limit = start.due_at.since(start.earliest());
         if self.alternates {

@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_zone_of_the_starts_stays_until_the_crontab_has_other_zones() {
+    fn the_zone_of_the_invocations_stays_until_the_crontab_has_other_zones() {
         let mut key = TestKey::with_successes(&[60]);
         let mut in_either = job(HOURLY);
         in_either
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn new_times_leave_it_as_it_was_whether_maintenance_excuses_an_overdue_job() {
+    fn new_times_do_not_change_whether_maintenance_excuses_an_overdue_job() {
         use crate::lock::{Claimant, Token, rules};
 
         let is_excused = |ended_at, blocked_at| {

@@ -59,7 +59,7 @@ impl Job {
         declare(&mut self.key.rows, &name, &job, &declarer, now(minute));
     }
 
-    /// Returns the start with all that the store has added, unless it need not run the job.
+    /// Returns the invocation with all that the store has added, unless it need not run the job.
     fn begin(&mut self, start: &ScheduledStart, minute: u32) -> Option<ScheduledStart> {
         if self.follows_every_run {
             JobRecords::update(&mut self.key.rows, now(minute), JobRecords::forget_edit);
@@ -470,7 +470,7 @@ fn a_straggler_with_an_interval_is_critical_whichever_times_stay_stored() {
 }
 
 #[test]
-fn a_new_entry_is_followed_although_an_old_image_has_declared_last() {
+fn the_times_of_a_new_entry_apply_although_an_old_image_has_declared_last() {
     let mut job = Job::default();
     job.follow(HOURLY, 0, 2 * HOUR + 30);
     job.declare(AT_THREE, 2 * HOUR + 30);
@@ -484,7 +484,7 @@ fn a_new_entry_is_followed_although_an_old_image_has_declared_last() {
 }
 
 #[test]
-fn the_old_entry_is_followed_after_a_canary_was_aborted() {
+fn the_times_of_the_old_entry_apply_after_a_canary_was_aborted() {
     let mut job = Job::default();
     job.follow(AT_TWO, 2 * HOUR, DAY);
     job.declare(AT_FOUR, DAY + HOUR + 30);
@@ -497,7 +497,7 @@ fn the_old_entry_is_followed_after_a_canary_was_aborted() {
 }
 
 #[test]
-fn a_run_by_cron_is_followed_once_the_hour_has_passed() {
+fn a_run_by_cron_replaces_the_declared_times_an_hour_after_the_declaration() {
     let mut job = Job::default();
     job.run_by_cron(HOURLY, 9 * HOUR);
     job.declare(AT_THREE, 9 * HOUR + 57);
@@ -509,7 +509,7 @@ fn a_run_by_cron_is_followed_once_the_hour_has_passed() {
 }
 
 #[test]
-fn a_run_that_is_followed_ends_the_rule_until_the_next_edit() {
+fn declared_times_are_no_longer_protected_once_a_run_has_replaced_them() {
     let mut job = Job::default();
     job.run_by_cron(HOURLY, HOUR);
     job.declare(AT_FOUR, HOUR + 30);
@@ -559,7 +559,7 @@ fn runs_that_are_lost_after_an_aborted_canary_are_reported_by_the_next_one() {
 }
 
 #[test]
-fn a_straggler_leaves_a_longer_grace_but_not_a_shorter_one() {
+fn a_run_from_the_old_crontab_keeps_a_longer_declared_grace_but_not_a_shorter_one() {
     for (declared, kept) in [(45, Some(45)), (5, None)] {
         let minutes = |count: u64| Duration::from_secs(count * 60);
         let mut job = Job::default();
@@ -573,7 +573,7 @@ fn a_straggler_leaves_a_longer_grace_but_not_a_shorter_one() {
 }
 
 #[test]
-fn a_straggler_leaves_a_longer_interval() {
+fn a_run_from_the_old_crontab_keeps_a_longer_declared_interval() {
     let mut job = Job::default();
     job.run(&fixtures::interval(HOUR), 0, HOUR);
     job.declare_every(

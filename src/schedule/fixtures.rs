@@ -37,12 +37,12 @@ pub(super) fn key_name() -> Key {
     Key::from_store("k".into())
 }
 
-/// Returns a start of a job that is due at each full hour.
+/// Returns an invocation of a job that is due at each full hour.
 pub(super) fn start(host: &str, command: &str, minute: u32) -> ScheduledStart {
     start_of_any_line(host, "0 * * * *", command, minute)
 }
 
-/// Returns a start of `report` under other fields.
+/// Returns an invocation of `report` under other fields.
 pub(super) fn start_of_line(host: &str, fields: &str, minute: u32) -> ScheduledStart {
     start_of_any_line(host, fields, "report", minute)
 }
@@ -65,12 +65,12 @@ pub(super) fn start_of_any_line(
     start
 }
 
-/// Returns an hourly start of `report` on web-1.
+/// Returns an hourly invocation of `report` on web-1.
 pub(super) fn hourly(minute: u32) -> ScheduledStart {
     start("web-1", "report", minute)
 }
 
-/// Returns a start of a job with an interval of one hour.
+/// Returns an invocation of a job with an interval of one hour.
 pub(super) fn interval(minute: u32) -> ScheduledStart {
     ScheduledStart::starting_at(Every::Interval(HOUR), at(minute))
 }
@@ -118,7 +118,7 @@ pub(super) fn exited(run: &Holder, status: u8) -> Entry {
 }
 
 impl CheckedIn {
-    /// Returns the mismatch that the start has to report. It must have no suspicion.
+    /// Returns the mismatch that the invocation has to report. It must have no suspicion.
     pub(super) fn mismatch(&self) -> Option<Mismatch> {
         match self.remarks.warning.clone()? {
             Warning::Mismatch(mismatch) => Some(mismatch),
@@ -148,7 +148,7 @@ impl TestKey {
         ScheduleState::of(&self.rows, now(minute)).expect("a schedule")
     }
 
-    /// Lets a start arrive whose host agrees with the store about the time.
+    /// Lets an invocation arrive whose host agrees with the store about the time.
     pub(super) fn arrive(&mut self, start: &ScheduledStart) -> CheckedIn {
         self.apply(
             start,
@@ -157,7 +157,7 @@ impl TestKey {
         )
     }
 
-    /// Lets a start check in at a minute of the store's clock.
+    /// Lets an invocation check in at a minute of the store's clock.
     pub(super) fn check_in(
         &mut self,
         start: &ScheduledStart,
@@ -177,7 +177,7 @@ impl TestKey {
         note_run(&mut self.rows, &exited(run, status), start, now(minute));
     }
 
-    /// Lets a start arrive, get the key, and exit at once with `status`.
+    /// Lets an invocation arrive, get the key, and exit at once with `status`.
     pub(super) fn run(&mut self, start: &ScheduledStart, status: u8) {
         self.last_token += 1;
         let run = lease(self.last_token, 0);

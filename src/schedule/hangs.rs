@@ -1,7 +1,8 @@
-//! Chooses which start reports a problem to cron, so that not every host sends mail.
+//! Chooses which invocation reports a problem to cron, so that not every host sends mail.
 //!
-//! A hung run or an indefinite block turns away every start on every host, and one start a day
-//! reports it. Likewise, one start reports an interrupted run that will not be restarted.
+//! A hung run or an indefinite block turns away every invocation on every host, and one invocation
+//! a day reports it. Likewise, one invocation reports an interrupted run that will not be
+//! restarted.
 
 use super::decision::due::ScheduledStart;
 use super::decision::progress::renewing_run;
@@ -16,8 +17,8 @@ impl ScheduleState {
             .forget_run_report(|run| interrupted != Some(run) && !is_in_force(run, holders));
     }
 
-    /// Returns whether another start has recently reported the run that holds the key. If not, records
-    /// this start as the reporter.
+    /// Returns whether another invocation has recently reported the run that holds the key. If not,
+    /// records this invocation as the reporter.
     pub(super) fn has_reported_hang(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
         let Some(run) = renewing_run(holders) else {
             return false;
@@ -28,8 +29,8 @@ impl ScheduleState {
         !self.reports(run_of_job, start)
     }
 
-    /// Returns whether this start has to report the interrupted run. Called when the job is out of
-    /// tries, so the start cannot rerun it.
+    /// Returns whether this invocation has to report the interrupted run. Called when the job is
+    /// out of tries, so the invocation cannot rerun it.
     pub(super) fn reports_abandoned_run(
         &mut self,
         start: &ScheduledStart,
@@ -41,6 +42,7 @@ impl ScheduleState {
         }
     }
 
+    /// Returns whether this invocation is the one to report `run` today, and records it if so.
     pub(super) fn reports(&mut self, run: Option<Token>, start: &ScheduledStart) -> bool {
         let has_expired = |reported| start.is_a_day_after(reported);
         self.coverage
@@ -61,7 +63,8 @@ mod tests {
     use crate::schedule::Stage;
     use crate::schedule::fixtures::{TestKey, hourly, now};
 
-    /// Returns whether a refused start reports the hung run, whose lease is still being renewed.
+    /// Returns whether a refused invocation reports the hung run, whose lease is still being
+    /// renewed.
     fn reports(key: &mut TestKey, id: i64, minute: u32) -> bool {
         let run = key.rows.get_mut(&0).expect("a lease");
         run.expires_at = now(minute).clock + 30_000;
@@ -73,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn one_start_reports_a_hung_run_and_one_more_each_day() {
+    fn one_invocation_reports_a_hung_run_and_one_more_each_day() {
         let mut key = TestKey::with_successes(&[60]);
         key.hold(120);
         assert_eq!(

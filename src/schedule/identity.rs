@@ -74,7 +74,7 @@ fn without_domain(host: &str) -> &str {
     host.split('.').next().unwrap_or_default()
 }
 
-/// Removes what differs between the starts of one job: the host's name, and dates, times and
+/// Removes what differs between the invocations of one job: the host's name, and dates, times and
 /// other long numbers.
 fn constant_part(command: &str, host: &str) -> String {
     without_numbers(&without_host(command, host), is_long)
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_and_the_own_host_name_make_no_other_job() {
+    fn dates_and_the_own_host_name_do_not_change_the_job_id() {
         assert_eq!(id("a", "report 2027-01-05"), id("a", "report 2027-01-06"));
         assert_eq!(
             id("web-1.example", "sync --as web-1"),
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn short_numbers_and_directories_do() {
+    fn short_numbers_and_directories_change_the_job_id() {
         assert_ne!(id("a", "sync --shard 1"), id("a", "sync --shard 2"));
         assert_ne!(id("a", "/srv/staging/run"), id("a", "/srv/prod/run"));
     }

@@ -1,9 +1,14 @@
-//! A block with an end is planned maintenance. The due times that it covers have no run, but need
-//! nobody's attention.
+//! A block with an end is planned maintenance. Its *window* is the time from its beginning to its
+//! end. A due time is *open* while neither a success nor `dblock resolve` has dealt with it. A
+//! block can affect an open due time in two ways:
+//!
+//! - It *delays* the run, if it ends while the hosts are still waiting for the lock.
+//! - It *excuses* the due time, if that lies in the window and gets no run. Nobody needs to act on
+//!   that. A run that has failed is never excused.
 //!
 //! The job stays overdue after the block has ended, until the job is due again. So `dblock block`
-//! copies the block into the job's records. If an earlier version placed the block, the next start
-//! or alert copies it.
+//! copies the window into the job's records. If an earlier version placed the block, the next
+//! invocation of the job or of `dblock alert` copies it.
 
 use super::decision::due::{MINUTE, ScheduledStart, distance};
 use super::state::ScheduleState;
@@ -23,20 +28,21 @@ pub(crate) fn note_block(rows: &mut Rows, now: Now) {
 }
 
 impl ScheduleState {
+    /// Stores the window as `holders`, the key's leases and blocks, now show it.
     pub(super) fn follow_block(&mut self, holders: &[Holder]) {
         self.coverage
             .set_maintenance(self.maintenance_after(holders));
     }
 
-    /// Extends the window back to a due time whose first start came late, but within the grace, and was
-    /// blocked. For example: due at 02:00, blocked from 02:05, started at 02:10.
+    /// Extends the window back to a due time whose first invocation came late, but within the
+    /// grace, and was blocked. For example: due at 02:00, blocked from 02:05, invoked at 02:10.
     pub(super) fn extend_maintenance_to(&mut self, start: &ScheduledStart, holders: &[Holder]) {
         let record = self.job.records.record(start);
         let is_first_start = record.is_some_and(|it| it.started() == start.started)
             && self.job.records.run_for(start).is_none();
 
-        // Each start of an interval job is its own due time, so use the due time that the store
-        // expects: one interval after the last run.
+        // An interval job has no fixed due times, so use the one that the store expects: one
+        // interval after the last run.
         let (due_at, is_on_time) = if start.is_interval() {
             let due_at = self.job.first_open_due_time();
             let started = start.started.taken_as_store_time();
@@ -59,8 +65,9 @@ impl ScheduleState {
         }
     }
 
-    /// Keeps the first open due time excused when a change of zone moves it. The state `before` the
-    /// change decides whether maintenance covers that due time, because cron used the old times.
+    /// Extends the window back if a change of time zone has moved the first open due time out of
+    /// it. The state `before` the change decides whether that due time is excused, because cron
+    /// used the old times.
     pub(super) fn keep_verdict_on_maintenance(&mut self, before: &Self) {
         let old = before.job.first_open_due_time();
         let new = self.job.first_open_due_time();
@@ -73,6 +80,8 @@ impl ScheduleState {
         }
     }
 
+    /// Returns the stored window, brought up to date with the block among `holders`, if there is
+    /// one.
     fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
         let known = self.coverage.maintenance();
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
@@ -109,8 +118,8 @@ impl ScheduleState {
         self.maintenance_after(holders) != self.coverage.maintenance()
     }
 
-    /// Returns whether another start has reported the block. If not, records this start as the reporter.
-    /// A block without an end is reported again each day.
+    /// Returns whether another invocation has reported the block. If not, records this one as the
+    /// reporter. A block without an end is reported again each day.
     pub(super) fn has_reported_block(
         &mut self,
         start: &ScheduledStart,
@@ -125,8 +134,8 @@ impl ScheduleState {
         }
     }
 
-    /// Returns the end of the maintenance that has left the job overdue, as long as the job has had
-    /// no chance to succeed since.
+    /// Returns the end of the window, if maintenance is why the job is overdue: the first open due
+    /// time lies in the window, and the job has had no chance to succeed since.
     pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
         let until = self.end_of_maintenance()?;
         let due_at = self.job.first_open_due_time();
@@ -142,13 +151,13 @@ impl ScheduleState {
         Some(until)
     }
 
-    /// Returns when the last maintenance has ended, or the present if it goes on.
+    /// Returns when the last maintenance ended, or the current time if it is still going on.
     pub(crate) fn end_of_maintenance(&self) -> Option<StoreTime> {
         Some(self.coverage.maintenance()?.until.min(self.job.now))
     }
 
-    /// Returns the due time that a block only delays: its starts are still waiting at `end`, and
-    /// then run the job.
+    /// Returns the due time that a block ending at `end` only delays: the hosts are still waiting
+    /// for the lock then, so one of them will run the job.
     pub(crate) fn put_off_until(&self, end: StoreTime, is_running: bool) -> Option<StoreTime> {
         let job = &self.job;
         let due = job.last_open_due_time(end)?;
@@ -160,18 +169,19 @@ impl ScheduleState {
         Some(due)
     }
 
-    /// Returns whether maintenance has covered the due times from `first` to `last`.
+    /// Returns whether all due times from `first` to `last` lie in the window.
     pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
         self.coverage.maintenance().is_some_and(|maintenance| {
-            // A start comes a little after its due time.
+            // Cron invokes dblock a little after the due time, so a block placed within that minute
+            // still stops the run.
             first + MINUTE > maintenance.from && last <= maintenance.until
         })
     }
 }
 
 impl Maintenance {
-    /// Moves the window's start past a failure, so that a block placed right after a failed run
-    /// does not excuse that run's due time.
+    /// Moves the beginning of the window past a failure, so that a block placed right after a
+    /// failed run does not excuse that run's due time.
     pub(super) fn after_failure(mut self, failed_at: StoreTime) -> Self {
         self.from = self.from.max(failed_at + MINUTE);
         self
@@ -205,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_start_reports_a_block_with_an_end() {
+    fn only_the_first_invocation_reports_a_block_with_an_end() {
         let mut key = TestKey::with_successes(&[60]);
         block(&mut key, 70, Some(200));
         let silent = [120, 120, 121, 180].map(|minute| is_silent(&mut key, minute));
@@ -227,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_of_the_starts_of_one_millisecond_reports_a_block() {
+    fn only_one_of_two_simultaneous_invocations_reports_a_block() {
         let mut key = TestKey::with_successes(&[60]);
         block(&mut key, 70, Some(200));
         let silent = [1, 2].map(|id| {
@@ -277,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_due_time_is_only_put_off_if_the_block_ends_within_half_a_period_after_it() {
+    fn a_block_only_delays_a_run_if_it_ends_within_half_a_period_after_the_due_time() {
         let state = TestKey::with_successes(&[60]).state(70);
         let put_off = [80, 125, 150, 151, 190].map(|end| state.put_off_until(at(end), false));
         assert_eq!(
@@ -303,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_due_time_is_not_put_off_beyond_the_wait_of_its_line() {
+    fn a_block_cannot_delay_a_run_for_longer_than_its_wait_option_allows() {
         let (mut key, mut hurried) = (TestKey::default(), hourly(60));
         hurried.policy.latest_start = Some(5 * MINUTE);
         key.run(&hurried, 0);
@@ -312,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_covers_a_due_time_whose_late_first_start_it_turns_away() {
+    fn a_block_covers_a_due_time_whose_late_first_invocation_it_turns_away() {
         let kind = |starts: &[u32]| {
             let mut key = TestKey::with_successes(&[60]);
             block(&mut key, 125, Some(40));
@@ -347,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_a_block_has_put_off_is_not_excused_if_it_fails() {
+    fn a_run_that_a_block_has_delayed_is_not_excused_if_it_fails() {
         let mut key = TestKey::with_successes(&[60]);
         block(&mut key, 110, Some(15));
         note_block(&mut key.rows, now(110));

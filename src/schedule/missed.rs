@@ -45,8 +45,8 @@ impl ScheduleState {
     pub(crate) fn has_lost_success(&self, at: StoreTime, known: StoreTime) -> bool {
         let job = &self.job;
 
-        // A resolution does not settle a due time that is within its grace. The lost success may have
-        // been for that due time.
+        // `dblock resolve` does not cover a due time that is within its grace. The lost success may
+        // have been for that due time.
         let resolution = job.records.resolution.as_ref();
         // A host with a fast clock may have finished before that due time.
         let by_fast_clock = at + default_grace(job.period(job.first_open_due_time()));
@@ -148,7 +148,7 @@ impl ScheduleState {
             (earlier, later) => Missed::join(earlier, later)?,
         };
 
-        // A repeated call brings the same gap again.
+        // A repeated call to the store computes the same gap again.
         let is_new = gap.last > self.missed().unwrap_or_default().last;
         is_new.then_some(gap)
     }
@@ -224,7 +224,7 @@ impl ScheduledJob {
         Missed::join(before_edit, lately)
     }
 
-    /// Returns whether any recorded due time from `first` to `last` is settled.
+    /// Returns whether any recorded due time from `first` to `last` had a success or a resolution.
     fn has_success_between(&self, first: StoreTime, last: StoreTime) -> bool {
         self.records
             .due_times()
@@ -235,8 +235,8 @@ impl ScheduledJob {
 }
 
 impl ScheduledStart {
-    /// Returns whether this start's due time is close enough to replace `old`, a due time from before
-    /// an edit.
+    /// Returns whether this invocation's due time is close enough to replace `old`, a due time from
+    /// before an edit.
     fn replaces(&self, old: StoreTime) -> bool {
         self.due_at.taken_as_store_time() <= old + self.spacing() / 2
     }

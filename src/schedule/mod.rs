@@ -2,21 +2,21 @@
 //!
 //! | part | says |
 //! |---|---|
-//! | `decision/` | which due time a start belongs to, whether it runs the job, and when the job is overdue |
+//! | `decision/` | which due time an invocation belongs to, whether it runs the job, and when the job is overdue |
 //! | `advice/` | what may be wrong with the job's crontab lines or hosts. It never affects the decision |
 //!
 //! The files beside them write the records:
 //!
 //! | file | records |
 //! |---|---|
-//! | `check_in.rs`, `check_out.rs` | a start and the beginning of its run; the end of a run |
+//! | `check_in.rs`, `check_out.rs` | an invocation and the beginning of its run; the end of a run |
 //! | `declaration.rs`, `resolve.rs` | what `dblock crontab --declare` and `dblock resolve` say |
 //! | `missed.rs` | the due times that passed without a success |
 //! | `coverage.rs`, `long_runs.rs`, `maintenance.rs` | what covers such due times: another line, a long run, a block with an end |
-//! | `other_commands.rs` | nothing: it finds the due times that only another command has settled |
+//! | `other_commands.rs` | nothing: it finds the due times for which only another command has succeeded |
 //! | `replaced_times.rs` | nothing: it finds the failed due times of a line that a declaration has replaced |
-//! | `hangs.rs` | which start has reported a run that hangs, or one that was abandoned |
-//! | `identity.rs` | the digests of a start's command and host |
+//! | `hangs.rs` | which invocation has reported a run that hangs, or one that was abandoned |
+//! | `identity.rs` | the digests of an invocation's command and host |
 //!
 //! A [`ScheduleState`] has all the records of a job. How they are stored is known only to `records/`.
 

@@ -1,4 +1,4 @@
-//! Finds the due times that only another command under the job's key has settled.
+//! Finds the due times for which only another command under the job's key has succeeded.
 //!
 //! Any success under the key counts for the job, because it may be a manual rerun. Only the history
 //! shows which command succeeded.

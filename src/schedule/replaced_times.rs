@@ -49,7 +49,7 @@ impl ScheduledJob {
 
     fn is_replaced(&self, record: &DueRecord) -> bool {
         let is_of_interval = record.stamp.is_of_interval();
-        // A person may try such a job when it is not due.
+        // A person may try out an interval job when it is not due.
         if is_of_interval && record.is_intended() {
             return false;
         }
@@ -66,7 +66,8 @@ impl ScheduledJob {
             return true;
         }
 
-        // A rollback has brought the times back. A later start is only a trial of what was declared.
+        // A rollback has brought the times back. A later invocation is only a trial of what was
+        // declared.
         let was_started_before_edit = record.started().taken_as_store_time() < edited_at;
         !is_of_interval && is_before_expected && was_started_before_edit
     }
@@ -80,7 +81,8 @@ impl ScheduledJob {
         own.line == stamp.line && (self.calendar.is_some() || own.until == stamp.until)
     }
 
-    /// The run's own `--grace` is not stored, so a declared one stands for it.
+    /// Returns the grace of a due time. The run's own `--grace` is not stored, so the declared one
+    /// is used instead.
     fn grace_of(&self, stamp: Stamp) -> Duration {
         let period = 2 * stamp.until.since(stamp.at);
         match self.records.grace() {

@@ -12,7 +12,7 @@ use crate::lock::{Holder, Now, State, to_millis};
 use crate::records::{Resolved, ScheduleRow, Stamp, mark_gap_notified};
 use crate::system::moment::StoreTime;
 
-/// Settles the failed or missed due times. If the job is running, returns its lease instead.
+/// Marks the failed or missed due times as done. If the job is running, returns its lease instead.
 pub(crate) fn resolve(
     rows: &mut Rows,
     by: &str,
@@ -76,8 +76,8 @@ impl ScheduledJob {
         self.is_overdue() || self.failed_at().is_some() || (is_hindered && is_due)
     }
 
-    /// Returns a start for the latest due time, or for the one before it if the latest may yet get its
-    /// first run.
+    /// Returns an invocation for the latest due time, or for the one before it if the latest may
+    /// yet get its first run.
     fn last_troubled_start(&self, holders: &[Holder]) -> ScheduledStart {
         let at = match &self.calendar {
             Some(calendar) => calendar.last(self.now),

@@ -23,20 +23,20 @@ pub struct ScheduleState {
     pub(crate) old_host: Option<String>,
     /// See [`ScheduleRow::fingerprint`].
     pub(crate) fingerprint: u32,
-    /// The answer to a start that has checked in.
+    /// The answer to an invocation that has checked in.
     pub(crate) answer: Option<Box<CheckedIn>>,
 }
 
-/// The answer to a start that has checked in.
+/// The answer to an invocation that has checked in.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct CheckedIn {
-    /// The start, with all that is known about it now. Later check-ins send this back.
+    /// The invocation, with all that is known about it now. Later check-ins send this back.
     pub start: ScheduledStart,
     /// The key's leases and blocks.
     pub holders: Vec<Holder>,
-    /// Why the start need not run the job, if it need not.
+    /// Why the invocation need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
-    /// Whether the start should check in again later, instead of requesting the lock now.
+    /// Whether the invocation should check in again later, instead of requesting the lock now.
     pub polls: bool,
     pub remarks: Remarks,
 }
@@ -66,7 +66,7 @@ impl ScheduleState {
         states
     }
 
-    /// `row` may be one that is not yet among the key's `rows`.
+    /// Decodes the state. The schedule's `row` need not be among the key's `rows` yet.
     pub(super) fn from_records(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
         let mut state = Self {
             job: ScheduledJob::read(row, rows, now),
@@ -99,7 +99,7 @@ impl ScheduleState {
         let newest_allows_run = copies.first()?.skip_reason().is_none();
 
         // A server that has missed the beginning of a run, or a resolution, has just recorded this
-        // start's run. Its copy therefore looks as recent as the others.
+        // invocation's run. Its copy therefore looks as recent as the others.
         if newest_allows_run && let Some(veto) = copies.iter().position(Self::forbids_run) {
             return copies.into_iter().nth(veto);
         }
@@ -128,7 +128,7 @@ impl ScheduleState {
         Advice::new(&self.job, &self.evidence)
     }
 
-    /// Returns whether the start that has checked in will poll. If so, it should close its
+    /// Returns whether the invocation that has checked in will poll. If so, it should close its
     /// connection.
     pub(crate) fn polls(&self) -> bool {
         self.answer.as_ref().is_some_and(|answer| answer.polls)
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_knows_a_later_end_does_not_replace_a_later_start() {
+    fn records_with_a_later_end_do_not_supersede_those_with_a_later_begun_run() {
         let [mut has_end, mut has_start] = [(); 2].map(|()| TestKey::with_successes(&[60]));
         let supersedes = |one: &TestKey, other: &TestKey| {
             let [one, other] = [one, other].map(|key| key.state(190).job.records);

@@ -20,7 +20,8 @@ use crate::system::moment::{HostTime, StoreTime};
 /// How long a job may take to run again by itself.
 const RECOVERY: Duration = Duration::from_secs(3600);
 
-/// At the beginning of an outage, a job's start may race with the start of `dblock alert`.
+/// How much earlier than its last successful read `dblock alert` assumes an outage to begin. If
+/// cron starts it and a job in the same minute, the store may have answered only one of them.
 const SAME_MINUTE: Duration = Duration::from_secs(60);
 
 /// If `dblock alert` has not read the store for longer than this, it was not being started, as on a

@@ -1,5 +1,5 @@
-//! A service gets its five minutes anew after an outage or a restore of the store, because it could
-//! not have been running meanwhile.
+//! After an outage or a restore of the store, the five minutes for which a service may be down
+//! begin again, because it could not have been running meanwhile.
 
 use serde::{Deserialize, Serialize};
 

@@ -24,9 +24,11 @@ use crate::exit::Exit;
 use crate::output::{self, Console};
 use crate::system::clock;
 
-/// How long a failing command waits for standard input, which may never come.
+/// After an error, how long to wait for a crontab on standard input. None may ever come.
 const INPUT_WAIT: Duration = Duration::from_secs(5);
 
+/// Prints the converted crontab, or with `--undo` the restored one. After an error, or even a panic,
+/// it prints the input instead.
 pub(super) fn filter(
     mut session: Session,
     args: &CrontabArgs,
@@ -42,6 +44,7 @@ pub(super) fn filter(
         Err(error) => {
             // Print the input unchanged, or `| crontab -` would install an empty crontab.
             output::deliver(&bytes)?;
+            // The read may have stopped early, for example at the size limit.
             io::copy(&mut source, &mut io::stdout())?;
             return Err(error.context("the crontab is unchanged"));
         }
@@ -64,7 +67,8 @@ pub(crate) fn pass_through(args: &[OsString]) {
     }
 }
 
-/// Returns the last argument that names a file and is not the value of an option.
+/// Finds the crontab file in a command line that clap has rejected: it is the last argument that
+/// names a file and is not the value of an option.
 fn file_argument(args: &[OsString]) -> Option<&Path> {
     let definition = cli::command();
     let options_with_value: Vec<String> = definition
@@ -76,6 +80,7 @@ fn file_argument(args: &[OsString]) -> Option<&Path> {
         .map(|name| format!("--{name}"))
         .collect();
 
+    // Each argument after the subcommand, last first, is `pair[1]`. `pair[0]` may be its option.
     for pair in args.windows(2).skip(1).rev() {
         let path = Path::new(&pair[1]);
         let is_value = options_with_value.iter().any(|option| pair[0] == **option);
@@ -94,6 +99,7 @@ fn pass_standard_input() {
     }
 }
 
+/// Opens the named file, or else standard input, which must not be a terminal.
 pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
     let Some(path) = file else {
         if io::stdin().is_terminal() {
@@ -109,7 +115,8 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
         Err(error) => error,
     };
 
-    // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`.
+    // The "file name" may be a typo in a pipeline, such as `undo` for `--undo`. The crontab is then
+    // on standard input, and has to reach the next command.
     pass_standard_input();
     Err(ConfigError::Config(format!(
         "cannot read {}: {error}",
@@ -117,6 +124,8 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
     )))
 }
 
+/// Returns the new crontab in the encoding of the input, and prints the notes and warnings about it.
+/// With `--declare`, it also declares the jobs to the store.
 fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<Vec<u8>, Error> {
     let console = session.console;
     let machine = Machine::new(&args.store);
@@ -156,7 +165,7 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     for line in &lines {
         console.notice(line);
     }
-    // Even with --quiet, because the job runs twice until all hosts have the new key.
+    // Report a job's changed key even with --quiet: the job runs twice until all hosts have that key.
     for note in &edit.new_keys {
         console.warn(&input.describe(note));
     }
@@ -200,7 +209,8 @@ fn warn_of_missing_store(
     }
 }
 
-/// Declares the jobs of a converted crontab, and returns what to say about that.
+/// Declares the jobs of a converted crontab to the store. Returns the messages for the user: how many
+/// jobs were declared, which could not be, which keys may be wrong, and which jobs have been removed.
 fn declare_jobs(
     session: &mut Session,
     args: &CrontabArgs,
@@ -231,7 +241,9 @@ fn declare_jobs(
         let Some(key_doubt) = stored.key_doubt(job) else {
             continue;
         };
-        // If a comment names the key, the user has already decided whether a twin is the same job.
+        // Always warn if another crontab has taken the key. The other doubt is a twin: a stored job
+        // with the same name and times, but another key. If a `# dblock:` comment names this job's
+        // key, the user has already decided whether the two are the same job.
         if key_doubt == KeyDoubt::Taken || !job.is_named {
             let finding = declare::finding(&key_doubt, &job.key);
             let remedy = declare::remedy(&key_doubt, job, &name);
@@ -241,6 +253,7 @@ fn declare_jobs(
         }
     }
 
+    // A twin that was reported above is not also reported as a removed job.
     lines.extend(declare::gone(&stored, &key_doubts));
     Ok(lines)
 }

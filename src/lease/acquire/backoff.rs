@@ -10,7 +10,7 @@ use crate::store::{Place, Turn, Waited};
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), POLL_OUTSIDE_QUEUE);
 /// The initial and maximum polling interval at the head of the queue.
 const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), POLL);
-/// The bounds of the polling interval of a scheduled start, if other hosts are standing by too.
+/// The bounds of the polling interval of a scheduled job, if other hosts are standing by too.
 const PAUSE_STANDBY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// How long a run is assumed to take if none has succeeded yet.
 const FIRST_RUN: Duration = Duration::from_secs(5);

@@ -1,4 +1,16 @@
-//! Deadlines, error handling and cleanup of an acquisition.
+//! How an acquisition ends without a lease: its deadlines, the errors that it retries, and cleanup.
+//!
+//! There are three deadlines. Each is `None` if there is no limit.
+//!
+//! | method | says until when |
+//! |---|---|
+//! | `wait_ends_at` | a busy key is waited for |
+//! | `retry_deadline` | a failed call is retried; `retry_deadline_for` adapts it to the error |
+//! | `call_deadline` | one call may run before it is cancelled |
+//!
+//! A failed call goes to `on_store_error`, which either pauses before a retry or gives up. Giving
+//! up takes a [`Refusal`], the reason that the caller gets. `clean_up_and_end` first removes what
+//! this process has left in the store, and `on_cleanup_reply` then returns the refusal.
 
 use std::time::Duration;
 
@@ -18,28 +30,30 @@ use crate::system::clock::Tick;
 const CLEANUP_RETRIES: u32 = 3;
 
 impl Acquisition {
-    /// Returns the deadline of a call that is made now and may `sleep` in the key's queue.
-    /// [`Self::deadline`] only decides whether the call is made. Once made, a call gets enough time
-    /// to succeed, even past that deadline.
+    /// Returns when to cancel a call that is made now, and may `sleep` in the key's queue.
     pub(super) fn call_deadline(&self, sleep: Duration, now: Tick) -> Option<Tick> {
         let deadline = self.deadline()?;
         if self.store_contact.has_responded() || self.wanted.outwaits_outage {
+            // The call gets enough time to succeed, even if it is made just before the deadline.
             Some((deadline + FINAL_WAIT).max(now + sleep + self.time_for_a_call()))
         } else {
-            // Until the store responds, all calls share one timeout. Pauses do not count towards
-            // it.
+            // Until the store responds, all calls share one `--connect-timeout`. The pauses between
+            // them do not count towards it.
             Some((deadline + self.store_contact.paused()).max(now))
         }
     }
 
-    /// Returns the time for a login and an answer.
+    /// Returns how long one call may take, including a login.
     fn time_for_a_call(&self) -> Duration {
         self.wanted.connect_timeout + FINAL_WAIT
     }
 
-    /// Returns the deadline for retrying errors. The first contact has its own timeout. After a
-    /// response, a waiter retries for its whole wait. A scheduled job always does, because
-    /// nothing would restart it, and so does a service.
+    /// Returns until when failed calls are retried.
+    ///
+    /// A store that has never responded gets `--connect-timeout`. Once it has responded, a caller
+    /// with `--wait` retries for its whole wait. With `outwaits_outage`, the caller does so even
+    /// without a response: that is for services, and for scheduled jobs, which nothing would
+    /// restart.
     pub(super) fn deadline(&self) -> Option<Tick> {
         let first_contact = self.wanted.connect_timeout;
         let contact_ends = self.first_call_at + first_contact;
@@ -56,13 +70,16 @@ impl Acquisition {
             _ => contact_ends,
         };
 
+        // Leave time to connect after a restarted Redis has begun to grant again.
         Some(match self.key.settled_at() {
             Some(settled_at) => end.max(settled_at + first_contact),
             None => end,
         })
     }
 
-    /// Returns when the wait ends. A settling server extends it at most once.
+    /// Returns when to stop waiting for a busy key. That is later than the caller has asked for if
+    /// it outwaits a restarted Redis that is still settling. Such a server extends the wait at most
+    /// once.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
         let end = self.own_wait_ends_at()?;
         Some(match self.key.settled_at() {
@@ -71,7 +88,7 @@ impl Acquisition {
         })
     }
 
-    /// Returns when the wait ends that the caller has asked for.
+    /// Returns the end of the wait that the caller has asked for, without any extension.
     pub(super) fn own_wait_ends_at(&self) -> Option<Tick> {
         match self.wanted.wait_limit {
             WaitLimit::None => Some(self.started),
@@ -80,7 +97,9 @@ impl Acquisition {
         }
     }
 
-    /// Returns the server's remaining settling time, unless an operator has blocked the key.
+    /// Returns how much longer a restarted Redis is settling: it grants nothing until the leases
+    /// that it may have lost have expired. Returns `None` if it is not settling, or if an operator
+    /// has blocked the key.
     pub(crate) fn settling(&self) -> Option<Duration> {
         self.key.settling()
     }
@@ -89,6 +108,8 @@ impl Acquisition {
         self.wait_ends_at().is_some_and(|end| now >= end)
     }
 
+    /// Handles a failed call: pauses before a retry, or gives up if the error is fatal or the time
+    /// for retries is over.
     pub(super) fn failed(&mut self, error: StoreError, now: Tick) -> Step {
         if self.aborted.is_some() {
             self.store_contact.failed_after_cancel(error);
@@ -114,12 +135,13 @@ impl Acquisition {
         let mut failures = self.store_contact.failed(error, now);
 
         if is_refused_login {
-            // Each attempt reads the password again, but the store does not resend a refused
-            // password to the server.
+            // Retry about once a second. Each attempt reads the password again, and the server gets
+            // it only if it differs from the one that was refused.
             return self.pause(backoff::FAILURES_TO_A_SECOND, now);
         }
-        // Back off longer, because all the other starts in this second may have filled the server.
-        // The exception is a start that may have left a row behind, and must remove it soon.
+        // A scheduled job backs off longer, because the dblock processes that cron has started in
+        // the same second may have used up the server's connections. But if it may have left a row
+        // behind, it must come back soon to remove that.
         if self.wanted.scheduled_start.is_some() && !self.stray_rows.has_own() {
             failures = failures.saturating_add(backoff::FAILURES_TO_A_SECOND);
         }
@@ -141,8 +163,8 @@ impl Acquisition {
     fn is_fatal(&self, error: &StoreError) -> bool {
         let does_not_wait = self.wanted.wait_limit == WaitLimit::None;
         match error {
-            // After a first connection, the server may be restarting, and the request may have
-            // taken effect.
+            // Only the very first call fails at once. Later, the server may be restarting, and an
+            // earlier request may have taken effect.
             StoreError::Unreachable(_) => does_not_wait && self.store_contact.is_first_call(),
             // A failover may be under way, and the next primary may have this caller's row.
             StoreError::ReadOnly(_) => {
@@ -151,6 +173,9 @@ impl Acquisition {
                     && !self.stray_rows.has_own()
             }
             // The password may be changing, or the service behind `password-command` may be down.
+            // So retry if the caller is already waiting, may have a row to remove, or is a
+            // scheduled job whose `password-command` has failed: nothing would start that job
+            // again.
             StoreError::Denied(_) => {
                 let has_no_second_chance = self.wanted.scheduled_start.is_some()
                     && phrases::is_failed_password_command(error);
@@ -168,7 +193,8 @@ impl Acquisition {
         has_met_obstacle && self.wanted.wait_limit != WaitLimit::None
     }
 
-    /// Returns until when an error is retried.
+    /// Returns until when this error is retried. That is [`Self::retry_deadline`], except for a
+    /// server that has always been read-only, and for a denied call.
     fn deadline_for(&self, error: &StoreError) -> Option<Tick> {
         let was_never_writable =
             matches!(error, StoreError::ReadOnly(_)) && !self.store_contact.has_returned_rows();
@@ -187,7 +213,7 @@ impl Acquisition {
         self.deadline()
     }
 
-    /// Backs off before the next attempt.
+    /// Pauses before the next attempt, for longer the more `failures` there have been in a row.
     pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
         let interval = backoff::after_failures(times, self.wanted.wait_limit);
         let pause = self.rng.jitter(interval);
@@ -199,11 +225,14 @@ impl Acquisition {
         Step::Wait
     }
 
+    /// Gives up after a call was cancelled, because of a signal or a timeout.
     pub(super) fn give_up(&mut self, now: Tick) -> Step {
         let refusal = self.no_answer();
         self.end(refusal, now)
     }
 
+    /// Returns the reason to report after a cancelled call: the signal, or else the store's last
+    /// error, or else the timeout.
     pub(super) fn no_answer(&mut self) -> Refusal {
         if let Some(AbortReason::Signal(sig)) = self.aborted {
             return Refusal::Interrupted(sig);
@@ -219,8 +248,9 @@ impl Acquisition {
         ))
     }
 
-    /// Returns the refusal for the last error. Once the store has answered, `--wait` says how long
-    /// it is retried, so a longer `--connect-timeout` would not have helped.
+    /// Returns the refusal that reports `error`. If the store became unreachable while an
+    /// unscheduled caller was in the queue, this drops the advice to raise `--connect-timeout`:
+    /// `--wait` has limited the retries, so that would not have helped.
     fn failure(&self, error: StoreError) -> Refusal {
         let has_waited = self.queue.id().is_some() && self.wanted.scheduled_start.is_none();
         match error {
@@ -232,7 +262,8 @@ impl Acquisition {
         }
     }
 
-    /// Gives up, after removing any rows left by earlier attempts.
+    /// Gives up with `refusal`, after removing our entry in the queue and any rows that earlier
+    /// attempts may have left.
     pub(super) fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
         let mut owners = self.stray_rows.take_own();
         if let Some(waiter) = self.queue.leave() {
@@ -251,6 +282,7 @@ impl Acquisition {
         self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
     }
 
+    /// Makes a `call` that cleans up, and keeps `refusal` until it is answered or times out.
     fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
         let limit = match refusal {
             // Be brief: somebody is waiting for dblock to exit, or the store has already failed.
@@ -268,6 +300,7 @@ impl Acquisition {
         Step::Ask(call)
     }
 
+    /// Handles the reply to a call that cleans up: repeats it, goes on to the next one, or ends.
     pub(super) fn cleanup_answered(
         &mut self,
         mut cleanup: Cleanup,
@@ -285,7 +318,8 @@ impl Acquisition {
         }
 
         match *cleanup.call {
-            // The other stray rows come next.
+            // The grant is dealt with. The entry in the queue and the rows of earlier attempts
+            // remain.
             Call::Release(..) => self.end(cleanup.refusal, now),
             _ => Step::End(cleanup.refusal),
         }

@@ -139,8 +139,8 @@ impl Acquisition {
         }
     }
 
-    /// Gives up because the key is busy, unless a check-in shows that another run has served this
-    /// start.
+    /// Gives up because the key is busy. If another run can make this one needless, a check-in
+    /// first finds out whether that has happened.
     fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         if self.wanted.may_be_served() {
             self.confirm(Pending::Rows(rows), now)

@@ -11,18 +11,19 @@ use crate::schedule::{
 use crate::system::clock::Tick;
 
 impl Acquisition {
-    /// Returns the start of a scheduled job, with what its check-ins have shown.
+    /// Returns this invocation of a scheduled job, with what its check-ins have shown.
     pub(crate) fn scheduled_start(&self) -> Option<&ScheduledStart> {
         self.wanted.scheduled_start.as_ref()
     }
 
-    /// Returns what a scheduled job has to say if it runs nothing.
+    /// Returns the remarks to print if this invocation does not run the job.
     pub(crate) fn remarks(&self) -> &Remarks {
         self.check_ins.remarks()
     }
 
-    /// Returns the scheduled start if these events end its pause, so that it needs a turn at the
-    /// store before they are handled. A signal among them must not wait for that.
+    /// Returns the scheduled invocation if these events end its pause. The caller then has to wait
+    /// for its turn among this host's dblock processes before it handles them. If a signal is among
+    /// the events, returns `None`, because a signal must not wait.
     pub(crate) fn needs_turn_before(
         &self,
         events: &[AcquireEvent],
@@ -106,7 +107,7 @@ impl Acquisition {
                 .unwrap_or_default();
             let until = self.started + head_start;
             if now < until && !skip_reason.as_ref().is_some_and(SkipReason::is_final) {
-                // After the pause, the original start repeats its `Stage::Arriving` check-in.
+                // After the pause, this invocation repeats its `Stage::Arriving` check-in.
                 if let Some(waiting) = &mut self.wanted.scheduled_start {
                     waiting.admission.has_arrived = true;
                 }

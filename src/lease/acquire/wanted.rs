@@ -26,7 +26,7 @@ pub(crate) struct Wanted {
     pub key: Key,
     pub ttl: Ttl,
     pub terms: Terms,
-    /// The start that the lease is for, if the job is a scheduled one.
+    /// The invocation that wants the lease, if the job is a scheduled one.
     pub scheduled_start: Option<ScheduledStart>,
     /// The condition of `--once` or `--order`.
     pub condition: Option<Condition>,
@@ -39,9 +39,9 @@ pub(crate) struct Wanted {
     /// The limit of the job, for others to read in the owner id.
     pub time_limit: Option<TimeLimit>,
     pub wait_limit: WaitLimit,
-    /// Whether to wait for a settling server beyond `wait_limit`. Settling may start with this
-    /// very request, so a lone nightly job would otherwise be skipped. A caller that has set a
-    /// limit gets that limit.
+    /// Whether to wait beyond `wait_limit` for a restarted Redis that is settling, and so grants
+    /// nothing yet. Settling may begin with this very request, so a lone nightly job would
+    /// otherwise be skipped. A caller that has set a limit gets that limit.
     pub outwaits_settling: bool,
     /// Whether to wait for a store that has never answered, for as long as for the key.
     pub outwaits_outage: bool,

@@ -47,7 +47,7 @@ enum LeasePhase {
 struct Releasing {
     end: End,
     give_up: Tick,
-    /// The default value of `give_up`; see [`HeldLease::hurry`].
+    /// The default value of `give_up`; see [`HeldLease::hurry_release`].
     usual_limit: Tick,
     /// Whether the release may take longer than `usual_limit`.
     may_take_longer: bool,

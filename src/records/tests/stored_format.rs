@@ -422,7 +422,7 @@ fn page_of_a_ledger() {
 }
 
 #[test]
-fn page_of_a_ledger_with_a_story() {
+fn page_of_a_ledger_with_incident_details() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"STUCK","at":1,"story":{"told":["FAILING","LATE"],"heard":"LATE","unconfirmed":"LATE","returned":true,"planned":true,"scheduled":true,"calm":2,"needed":3}}}}"#;
     let mut told = LedgerEntry::default();
     told.open("STUCK", time(1));

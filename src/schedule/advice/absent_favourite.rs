@@ -5,7 +5,8 @@ use crate::records::origins::AbsentFavourite;
 use crate::schedule::decision::due::ScheduledStart;
 
 impl Observer<'_> {
-    /// Records whether the preferred host is absent. Called when a scheduled start begins its run.
+    /// Records whether the preferred host is absent. Called when a scheduled invocation begins its
+    /// run.
     pub(super) fn note_preference(&mut self, start: &ScheduledStart) {
         // A takeover does not show which host got the lock first.
         if self.job.records.run_for(start).is_some() {

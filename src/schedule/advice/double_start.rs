@@ -20,15 +20,15 @@ const AT_ONCE: Duration = Duration::from_secs(5);
 struct TwoCommands {
     digests: [u32; 2],
     /// Whether the commands may differ only in a time of day, such as `02:00:01`. Always true if
-    /// the starts are more than `AT_ONCE` apart, because any long number in the commands may then
-    /// be a timestamp.
+    /// the invocations are more than `CRON_LAUNCH_SPREAD` apart, because any long number in the
+    /// commands may then be a timestamp.
     may_differ_in_time: bool,
     /// The job that did not run.
     other_job: JobIdentity,
 }
 
 impl TwoCommands {
-    /// Compares a start with an earlier start on the same machine.
+    /// Compares an invocation with an earlier invocation on the same machine.
     fn of(start: &ScheduledStart, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
         let own = start.identity.origin?;
         if own.command == earlier.command || !are_together(earlier.at, start.started) {
@@ -52,8 +52,8 @@ impl TwoCommands {
 }
 
 impl Observer<'_> {
-    /// Records the evidence from a start. If two jobs are now proven, returns the one that did not
-    /// run.
+    /// Records the evidence from an invocation. If two jobs are now proven, returns the one that
+    /// did not run.
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
         let Pair { start, run, .. } = pair;
         let commands = match pair.runner {
@@ -89,8 +89,8 @@ impl Observer<'_> {
         is_proven.then_some(commands.other_job)
     }
 
-    /// Compares a start with the first start on its machine. Used when the run is on another
-    /// machine.
+    /// Compares an invocation with the first invocation on its machine. Used when the run is on
+    /// another machine.
     fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
         let Pair { start, run, .. } = pair;
         // A run of an earlier version may have the same job id although its command differs.
@@ -120,8 +120,8 @@ mod tests {
     use crate::schedule::Mismatch;
     use crate::schedule::fixtures::{TestKey, start};
 
-    /// Simulates one hour per list of starts. The first start in each list runs the job. Returns,
-    /// for each hour, whether the key then shows two jobs.
+    /// Simulates one hour per list of invocations. The first invocation in each list runs the job.
+    /// Returns, for each hour, whether the key then shows two jobs.
     fn play(hours: &[&[(&str, &str)]]) -> Vec<bool> {
         let mut key = TestKey::default();
         let play_hour = |(hour, starts): (u32, &&[(&str, &str)])| {
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_jobs_never_seem_to_recover() {
+    fn ten_jobs_under_one_key_stay_reported_whichever_runs() {
         let commands = Vec::from_iter((0..10).map(|shard| format!("sync --shard {shard}")));
         let hours = Vec::from_iter((0..10).map(|hour| {
             let mut starts = Vec::from_iter(commands.iter().map(|job| ("a", job.as_str())));
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn the_proof_holds_whoever_runs_the_job() {
+    fn two_jobs_are_proven_whichever_host_runs_the_job() {
         let (own, lost): (&[_], &[_]) = (&[FIRST, SECOND], &[("b", FIRST.1), FIRST, SECOND]);
         assert_eq!(play(&[own, lost, own, lost]), [false, true, true, true]);
 

@@ -1,7 +1,8 @@
-//! Notices starts at times that `--every` does not explain.
+//! Notices invocations at times that `--every` does not explain.
 //!
-//! If cron starts a job every 20 minutes and `--every` says hourly, two of three starts are
-//! *dropped*: they find their due time served, and run nothing. Nobody would notice that.
+//! If cron starts a job every 20 minutes and `--every` says hourly, two of three invocations are
+//! *dropped*: they find that the job has run for their due time, and run nothing. Nobody would
+//! notice that.
 
 use std::time::Duration;
 
@@ -15,10 +16,11 @@ use crate::schedule::identity::short_host;
 use crate::system::moment::HostTime;
 
 impl Observer<'_> {
-    /// Checks the time of a start that another run serves. The start is recorded as dropped if it
-    /// is more than the grace after both its due time and the start of that run.
+    /// Checks the time of an invocation whose due time another has run or is running. It is
+    /// recorded as dropped if it came more than the grace after both its due time and the
+    /// invocation that ran the job.
     ///
-    /// Returns the mismatch if this start is the one to report it.
+    /// Returns the mismatch if this invocation is the one to report it.
     pub(super) fn check_start_time(
         &mut self,
         start: &ScheduledStart,
@@ -35,7 +37,8 @@ impl Observer<'_> {
         }
 
         let delay = self.time_since_serving_start(start, holders);
-        // Record a start within the grace too, so that the host's next start is recognized as its second.
+        // Record an invocation within the grace too, so that the host's next invocation is
+        // recognized as its second.
         let is_only_start_of_host =
             start.is_interval() && delay >= SAME_TICK && self.is_only_start_of_host(start, holders);
         if is_only_start_of_host || delay <= start.grace() {
@@ -44,12 +47,12 @@ impl Observer<'_> {
 
         let record = self.job.records.record_or_add(start);
         if start.is_interval() && start.started != record.started() {
-            // This start is better evidence than an early run.
+            // This invocation is better evidence than an early run.
             record.remove_dropped(record.started());
         }
 
         let last = record.dropped().last().copied();
-        // A repeated call finds its own start recorded, and gets the same answer again.
+        // A repeated call finds its own invocation recorded, and gets the same answer again.
         if last != Some(start.started) {
             // Of the hosts that start at the same tick, record only the first.
             if last.is_some_and(|last| is_same_tick(start, last)) {
@@ -59,15 +62,15 @@ impl Observer<'_> {
         }
         let is_first_of_due_time = record.dropped().len() == 1;
 
-        // One report for each due time is enough. But if all starts would be on time at another
-        // offset from UTC, the scheduler meant each of them to run, so each is reported.
+        // One report for each due time is enough. But if all invocations would be on time at
+        // another offset from UTC, the scheduler meant each of them to run, so each is reported.
         let mismatch = self.advice().describe_starts(start.calendar());
         let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
     }
 
-    /// Records a start, and returns whether it is its host's only known start in the interval. Each host
-    /// may start an interval job at a different time.
+    /// Records an invocation, and returns whether it is its host's only known invocation in the
+    /// interval. Each host may start an interval job at a different time.
     fn is_only_start_of_host(&mut self, start: &ScheduledStart, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair(start) else {
             let running = renewing_run(holders);
@@ -85,9 +88,9 @@ impl Observer<'_> {
         first_start.is_none_or(|first| are_together(first.at, start.started))
     }
 
-    /// Returns whether the last runs are, in total, half an interval ahead of schedule. Hosts that each
-    /// start once, less than half an interval apart, cannot cause that. Pods with a new name for each
-    /// start can.
+    /// Returns whether the last runs are, in total, half an interval ahead of schedule. Hosts that
+    /// each start once, less than half an interval apart, cannot cause that. Pods with a new name
+    /// for each invocation can.
     fn runs_too_often(&self, start: &ScheduledStart) -> bool {
         let records = self.job.records.due_times();
         let mut newest_first = records
@@ -105,7 +108,7 @@ impl Observer<'_> {
             .any(|(runs, at)| last.since(at) + interval / 2 <= interval * runs)
     }
 
-    /// Returns how long before this start the run that serves it was started.
+    /// Returns the time between the invocation that ran the job for this due time and this one.
     fn time_since_serving_start(&self, start: &ScheduledStart, holders: &[Holder]) -> Duration {
         if !start.is_interval()
             && let Some(run) = self.job.records.run_for(start)
@@ -113,7 +116,7 @@ impl Observer<'_> {
             return start.started.since(run.started);
         }
 
-        // Intervals count by the store's clock, and earlier versions record no starts.
+        // Intervals count by the store's clock, and earlier versions record no invocations.
         match renewing_run(holders) {
             Some(run) => run.held,
             None => {
@@ -124,7 +127,7 @@ impl Observer<'_> {
     }
 }
 
-/// Returns whether a start came together with an earlier one.
+/// Returns whether an invocation came together with an earlier one.
 fn is_same_tick(start: &ScheduledStart, earlier_start: HostTime) -> bool {
     start.started.since(earlier_start) < SAME_TICK.min(start.grace())
 }
@@ -144,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_takes_over_no_longer_counts_as_dropped() {
+    fn an_invocation_that_takes_over_no_longer_counts_as_dropped() {
         let mut key = TestKey::default();
         key.arrive(&hourly(60));
         JobRecords::update(&mut key.rows, now(90), |records| {
@@ -157,21 +160,21 @@ mod tests {
     }
 
     #[test]
-    fn a_start_within_the_grace_of_its_due_time_is_fine() {
+    fn an_invocation_within_the_grace_of_its_due_time_is_fine() {
         let mut key = TestKey::with_successes(&[60]);
         assert_eq!(key.arrive(&hourly(75)).mismatch(), None);
         assert!(dropped(&key).is_empty());
     }
 
     #[test]
-    fn a_start_within_the_grace_of_a_late_run_is_fine() {
+    fn an_invocation_within_the_grace_of_a_late_run_is_fine() {
         let mut key = TestKey::with_successes(&[80]);
         assert_eq!(key.arrive(&hourly(95)).mismatch(), None);
         assert!(key.arrive(&hourly(96)).mismatch().is_some());
     }
 
     #[test]
-    fn a_start_that_a_persons_run_of_an_interval_serves_is_fine() {
+    fn an_invocation_skipped_for_a_manual_run_of_an_interval_job_is_not_reported() {
         let is_reported = |trigger| {
             let mut key = TestKey::default();
             let mut run = ScheduledStart::starting_at(Every::Interval(HOUR), at(60));
@@ -190,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_dropped_start_of_a_due_time_reports() {
+    fn only_the_first_dropped_invocation_of_a_due_time_reports() {
         let mut key = TestKey::with_successes(&[60]);
         let first = key.arrive(&hourly(80)).mismatch();
         assert!(matches!(first, Some(Mismatch::Starts { .. })));
@@ -210,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_four_dropped_starts_are_kept() {
+    fn only_the_last_four_dropped_invocations_are_kept() {
         let mut key = TestKey::with_successes(&[60]);
         for minute in [80, 85, 90, 95, 100] {
             key.arrive(&hourly(minute));
@@ -218,7 +221,8 @@ mod tests {
         assert_eq!(dropped(&key), [85, 90, 95, 100].map(at));
     }
 
-    /// Starts a job with an interval of an hour, and returns whether a start reports anything.
+    /// Starts a job with an interval of an hour, and returns whether an invocation reports
+    /// anything.
     fn is_reported(starts: impl IntoIterator<Item = (String, u32)>) -> bool {
         let mut key = TestKey::default();
         let mut last_run = None;
@@ -243,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_and_a_start_that_catches_up_may_come_at_any_time() {
+    fn manual_and_reboot_invocations_are_never_reported_as_dropped() {
         let mut key = TestKey::with_successes(&[60]);
         let mut manual = hourly(80);
         manual.trigger = Trigger::Terminal;

@@ -1,7 +1,7 @@
 //! Notices an interval job that keeps running too soon.
 //!
-//! A success covers only half an interval. So a weekly line with `--every 14d` runs every week, and no
-//! start is ever skipped.
+//! A success covers only half an interval. So a weekly line with `--every 14d` runs every week, and
+//! no invocation is ever skipped.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ impl Observer<'_> {
         };
         let records = &mut self.job.records.due_times_mut()[first..=last];
 
-        // Starts that really were dropped already say that the job is started too often.
+        // Invocations that really were dropped already say that the job is started too often.
         if records.iter().any(DueRecord::has_skipped_starts) {
             return;
         }
@@ -45,7 +45,8 @@ impl Observer<'_> {
 }
 
 /// Returns whether the scheduler started the job again too soon after a run that succeeded or was
-/// resolved. With `--every 1h` and no `--grace`, that means two starts less than 45 minutes apart.
+/// resolved. With `--every 1h` and no `--grace`, that means two invocations less than 45 minutes
+/// apart.
 fn is_early(earlier: &DueRecord, later: &DueRecord, start: &ScheduledStart) -> bool {
     let interval = start.period();
     let tolerance = start.grace().max(interval / 4);
@@ -78,8 +79,8 @@ impl Advice<'_> {
 }
 
 impl DueRecord {
-    /// Returns whether the record was made under `interval`. A stamp ends halfway to the next due
-    /// time.
+    /// Returns whether the record was made under `interval`. Its stamp, the stored form of a due
+    /// time, ends halfway to the next due time.
     fn has_interval(&self, interval: Duration) -> bool {
         self.stamp.until == self.stamp.at + interval / 2
     }

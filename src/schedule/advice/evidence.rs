@@ -6,7 +6,8 @@ use crate::records::{Origins, Variants};
 use crate::schedule::decision::job::ScheduledJob;
 
 /// The records that only the advice reads. Three more facts are in the journal, where version 0.2.1
-/// looks for them: the difference of commands, and each due time's dropped and intended starts.
+/// looks for them: the difference of commands, and each due time's dropped and intended
+/// invocations.
 #[derive(Clone, Debug, Default, Hash)]
 pub(in crate::schedule) struct Evidence {
     pub(super) origins: Origins,
@@ -40,7 +41,7 @@ impl<'a> Advice<'a> {
     }
 }
 
-/// Adds what a start shows to the evidence.
+/// Adds what an invocation shows to the evidence.
 pub(in crate::schedule) struct Observer<'a> {
     pub(super) job: &'a mut ScheduledJob,
     pub(super) evidence: &'a mut Evidence,

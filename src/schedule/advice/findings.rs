@@ -19,7 +19,7 @@ impl<'a> Advice<'a> {
         self.clock_mismatch().or_else(|| self.dropped_start())
     }
 
-    /// Returns whether any recorded start has agreed with the store about the time.
+    /// Returns whether any recorded invocation has agreed with the store about the time.
     pub(super) fn is_store_clock_confirmed(&self) -> bool {
         self.job
             .records

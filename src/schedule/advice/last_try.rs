@@ -1,4 +1,4 @@
-//! Decides which starts report that their due time has no tries left.
+//! Decides which invocations report that their due time has no tries left.
 
 use super::evidence::Observer;
 use super::recent::are_together;
@@ -6,12 +6,13 @@ use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
 impl Observer<'_> {
-    /// Returns whether a start that finds no tries left must report that, and records the report.
+    /// Returns whether an invocation that finds no tries left must report that, and records the
+    /// report.
     ///
-    /// Starts at the same tick as the failed run stay silent, because that run reports its own
-    /// failure. A later start may be a person's "run now", or a line that starts every minute. So
-    /// only the first start within the grace reports, and after the grace one start every half
-    /// hour.
+    /// Invocations at the same tick as the failed run stay silent, because that run reports its own
+    /// failure. A later invocation may be a person's "run now", or a line that starts every minute.
+    /// So only the first invocation within the grace reports, and after the grace one invocation
+    /// every half hour.
     pub(super) fn reports_last_try(&mut self, start: &ScheduledStart) -> bool {
         let Some(record) = self.job.records.record(start) else {
             return false;
@@ -29,12 +30,13 @@ impl Observer<'_> {
         true
     }
 
-    /// Returns whether another start's report is recent enough for this start to stay silent.
+    /// Returns whether another invocation's report is recent enough for this invocation to stay
+    /// silent.
     fn is_last_try_reported(&self, start: &ScheduledStart, record: &DueRecord) -> bool {
         let Some(reported_at) = self.evidence.origins.last_try_reported() else {
             return false;
         };
-        // A repeated call finds its own start recorded, and gets the same answer again.
+        // A repeated call finds its own invocation recorded, and gets the same answer again.
         if reported_at == start.started {
             return false;
         }
@@ -54,7 +56,7 @@ mod tests {
     use crate::schedule::fixtures::{TestKey, hourly};
 
     #[test]
-    fn the_first_later_start_within_the_grace_reports_and_after_it_one_in_each_half_hour() {
+    fn no_tries_left_is_reported_once_within_the_grace_and_then_every_half_hour() {
         let with_one_try = |minute| {
             let mut start = hourly(minute);
             start.policy.tries = Some(1);

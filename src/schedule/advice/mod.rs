@@ -1,19 +1,20 @@
-//! Heuristics for what is wrong with a job's crontab lines or hosts. They only affect what a start
-//! or `dblock status` prints, never whether the job runs.
+//! Heuristics for what is wrong with a job's crontab lines or hosts. They only affect what an
+//! invocation or `dblock status` prints, never whether the job runs.
 //!
-//! At each check-in, an [`Observer`] collects evidence, and returns the [`Remarks`] of that start.
-//! Whoever reads the job's state later gets the conclusions from [`Advice`]. These come in two grades:
-//! a [`Mismatch`] is certain, and a [`Suspicion`](crate::records::variants::Suspicion) is said once.
+//! At each check-in, an [`Observer`] collects evidence, and returns the [`Remarks`] of that
+//! invocation. Whoever reads the job's state later gets the conclusions from [`Advice`]. These come
+//! in two grades: a [`Mismatch`] is certain, and a
+//! [`Suspicion`](crate::records::variants::Suspicion) is said once.
 //!
 //! | file | looks for |
 //! |---|---|
-//! | `observe.rs`, `findings.rs` | which of the others apply to a start; which conclusion is the gravest |
+//! | `observe.rs`, `findings.rs` | which of the others apply to an invocation; which conclusion is the gravest |
 //! | `two_jobs.rs`, `double_start.rs` | two different jobs under one key |
 //! | `suspicion.rs` | commands that may as well be one job |
 //! | `dropped_starts.rs`, `early_runs.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
 //! | `repeated_runs.rs` | hosts that disagree about the due times |
 //! | `absent_favourite.rs` | a preferred host that does not run the job |
-//! | `last_try.rs` | the start that says that no try is left |
+//! | `last_try.rs` | the invocation that says that no try is left |
 //! | `pair.rs`, `recent.rs` | what they have in common |
 
 mod absent_favourite;

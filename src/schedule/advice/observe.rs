@@ -1,4 +1,4 @@
-//! Collects evidence and remarks from a start, after the decision whether it runs the job.
+//! Collects evidence and remarks from an invocation, after the decision whether it runs the job.
 
 use super::evidence::Observer;
 use super::remarks::{Mismatch, Remarks, Warning};
@@ -10,7 +10,8 @@ use crate::schedule::decision::skip_reason::SkipReason;
 use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
-    /// Records the evidence from a start, and returns the remarks to print if the start runs nothing.
+    /// Records the evidence from an invocation, and returns the remarks to print if the invocation
+    /// runs nothing.
     pub(in crate::schedule) fn observe(
         &mut self,
         stage: Stage,
@@ -18,7 +19,7 @@ impl Observer<'_> {
         holders: &[Holder],
     ) -> Remarks {
         let start = &decision.start;
-        // Any start can show a wrong clock.
+        // Any invocation can show a wrong clock.
         let mut remarks = Remarks {
             warning: clock_mismatch(decision).map(Warning::Mismatch),
             ..Remarks::default()
@@ -36,7 +37,8 @@ impl Observer<'_> {
             if let Some(skip_reason) = &decision.skip_reason
                 && skip_reason.is_served()
             {
-                // A start that stands by may still take over the job, and then prints no warning.
+                // An invocation that stands by may still take over the job, and then prints no
+                // warning.
                 let ends_here = skip_reason.is_final() || stage == Stage::Refused;
                 let warning = self.observe_served(stage, decision, holders, ends_here);
                 remarks.warning = warning.or(remarks.warning);
@@ -52,7 +54,8 @@ impl Observer<'_> {
         remarks
     }
 
-    /// Checks a start that another run serves: skipping it may hide a job that should have run.
+    /// Checks an invocation that skips the job because another has run it or is running it. The
+    /// skip may hide a second job that should have run.
     fn observe_served(
         &mut self,
         stage: Stage,
@@ -88,7 +91,8 @@ impl Observer<'_> {
             self.note_preference(start);
         }
 
-        // This start may have been recorded as dropped before it took over. Remove that record.
+        // This invocation may have been recorded as dropped before it took over. Remove that
+        // record.
         if !self.job.records.has_begun(start, token)
             && let Some(index) = self.job.records.position(start)
         {

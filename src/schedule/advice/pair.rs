@@ -1,11 +1,11 @@
-//! Compares a start with the run that serves it.
+//! Compares an invocation that skipped the job with the run for the same due time.
 
 use super::evidence::Observer;
 use crate::records::origins::{Difference, Start};
 use crate::records::{JobIdentity, Origin, Run};
 use crate::schedule::decision::due::{HOUR, ScheduledStart};
 
-/// A start and the run for its due time.
+/// An invocation and the run for its due time.
 ///
 /// Earlier versions record no origin for their runs. In that case only the shortened names in the
 /// journal are compared, as those versions do.
@@ -16,7 +16,7 @@ pub(super) struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    /// Returns the origins of the start and of the run.
+    /// Returns the origins of the invocation and of the run.
     pub(super) fn origins(&self) -> Option<(Origin, Origin)> {
         self.start.identity.origin.zip(self.runner)
     }
@@ -61,16 +61,16 @@ impl Pair<'_> {
 }
 
 impl Observer<'_> {
-    /// Pairs a start with the last run, if that was for its due time.
+    /// Pairs an invocation with the last run, if that was for its due time.
     pub(super) fn pair<'a>(&self, start: &'a ScheduledStart) -> Option<Pair<'a>> {
         let run = self.job.records.run_for(start)?;
         let runner = self.evidence.origins.origin_of_run(&run.job);
         Some(Pair { start, run, runner })
     }
 
-    /// Records the pair's start under its machine, because a second crontab line may be on a
-    /// machine that never wins the lock. Returns that machine's first recorded start for the due
-    /// time.
+    /// Records the pair's invocation under its machine, because a second crontab line may be on a
+    /// machine that never wins the lock. Returns that machine's first recorded invocation for the
+    /// due time.
     pub(super) fn watch(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
         let Pair { start, run, .. } = pair;
         let difference = if !differs {
@@ -85,8 +85,8 @@ impl Observer<'_> {
         origins.watch(run.due, start.identity.origin?, start.started, difference)
     }
 
-    /// Marks a start as intended if its host has just run the job from another crontab line. The
-    /// user wants both runs, so the second does not mean that hosts disagree about the time.
+    /// Marks an invocation as intended if its host has just run the job from another crontab line.
+    /// The user wants both runs, so the second does not mean that hosts disagree about the time.
     pub(super) fn note_second_line(&mut self, start: &ScheduledStart) {
         let Some(origin) = start.identity.origin else {
             return;

@@ -1,4 +1,4 @@
-//! Which starts and due times belong together, and which are recent.
+//! Which invocations and due times belong together, and which are recent.
 
 use std::time::Duration;
 
@@ -7,34 +7,34 @@ use crate::records::journal::DueRecord;
 use crate::schedule::decision::due::{ScheduledStart, distance};
 use crate::system::moment::HostTime;
 
-/// Starts that are closer than this come from the same tick of the hosts' schedulers.
+/// Invocations that are closer than this come from the same tick of the hosts' schedulers.
 pub(super) const SAME_TICK: Duration = Duration::from_secs(30);
 
 /// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
 pub(super) const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
 
-/// Returns whether two starts belong to the same cron minute. The distance alone cannot decide: a
-/// line that runs every minute may start a little less than 60 seconds apart.
+/// Returns whether two invocations belong to the same cron minute. The distance alone cannot
+/// decide: a line that runs every minute may start a little less than 60 seconds apart.
 pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
     let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
     minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
 impl JobRecords {
-    /// Returns the record of the due time before this start's.
+    /// Returns the record of the due time before this invocation's.
     pub(super) fn record_before(&self, start: &ScheduledStart) -> Option<&DueRecord> {
         self.due_times()[..self.position(start)?].last()
     }
 
-    /// Returns whether `due_time` directly precedes the due time of a start, either in the records or in
-    /// the start's own calendar.
+    /// Returns whether `due_time` directly precedes the due time of an invocation, either in the
+    /// records or in the invocation's own calendar.
     pub(super) fn precedes(&self, due_time: HostTime, start: &ScheduledStart) -> bool {
         let recorded = self.record_before(start).map(|record| record.stamp.at);
         recorded == Some(due_time) || start.previous == due_time
     }
 
     /// Returns whether a due time is among the last three. Three allows for one due time with no
-    /// start.
+    /// invocation.
     pub(super) fn is_recent(&self, due_time: HostTime) -> bool {
         let mut last_three = self.due_times().iter().rev().take(3);
         last_three.any(|record| record.stamp.at == due_time)

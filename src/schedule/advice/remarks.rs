@@ -6,14 +6,14 @@ use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;
 use crate::system::moment::HostTime;
 
-/// What a start prints if it does not run the job.
+/// What an invocation prints if it does not run the job.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Remarks {
-    /// A warning to print even though another start has served the due time.
+    /// A warning to print even though another invocation has run the job for this due time.
     pub warning: Option<Warning>,
-    /// Whether this start has to report that no tries are left.
+    /// Whether this invocation has to report that no tries are left.
     pub reports_last_try: bool,
-    /// Whether another start has reported the block or the hung run that turns this one away.
+    /// Whether another invocation has reported the block or the hung run that turns this one away.
     pub is_obstacle_reported: bool,
     /// A host that runs this key with a dblock too old for `--grace`.
     pub old_host: Option<String>,
@@ -43,14 +43,15 @@ pub(crate) enum Warning {
 pub(crate) enum Mismatch {
     /// The scheduler starts the job at other times than `--every` says.
     Starts {
-        /// The last starts.
+        /// The last invocations.
         starts: Vec<HostTime>,
-        /// The longest delay of these starts after their due times. `None` for an interval job,
-        /// whose starts cannot be late: a longer grace would only hide its extra runs.
+        /// The longest delay of these invocations after their due times. `None` for an interval
+        /// job, whose invocations cannot be late: a longer grace would only hide its extra runs.
         delay: Option<Duration>,
-        /// Whether a longer grace is likely to help: the starts were late, and each ran the job.
+        /// Whether a longer grace is likely to help: the invocations were late, and each ran the
+        /// job.
         are_late: bool,
-        /// The UTC offset, in seconds, at which all of the starts would be on time.
+        /// The UTC offset, in seconds, at which all of the invocations would be on time.
         offset: Option<i32>,
     },
     /// An interval job keeps running much sooner than its interval says.

@@ -27,8 +27,8 @@ impl Advice<'_> {
         })
     }
 
-    /// Returns the due times with a success, except those first started on purpose (`is_intended`)
-    /// or by a host with a wrong clock.
+    /// Returns the due times with a success, except those first started on purpose
+    /// (`is_first_start_intended`) or by a host with a wrong clock.
     fn scheduled_successes(&self) -> Vec<&DueRecord> {
         let store_is_right = self.is_store_clock_confirmed();
         let records = self.job.records.due_times();
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn one_run_too_soon_is_a_move_and_two_are_a_disagreement() {
+    fn hosts_are_reported_to_disagree_only_after_two_runs_that_came_too_soon() {
         let mut key = TestKey::default();
         run_in(&mut key, "UTC", 24);
         run_in(&mut key, "Etc/GMT+1", 25);

@@ -12,11 +12,11 @@ use crate::schedule::decision::calendar::Calendar;
 use crate::schedule::decision::due::{DAY, HOUR, MINUTE};
 use crate::system::moment::{HostTime, StoreTime};
 
-/// How many due times a description looks at, and how many starts it shows.
+/// How many due times a description looks at, and how many invocations it shows.
 const EXAMPLES: usize = 4;
 
 impl<'a> Advice<'a> {
-    /// Describes the starts if they keep coming at the wrong times.
+    /// Describes the invocations if they keep coming at the wrong times.
     pub(super) fn starts_at_wrong_times(&self) -> Option<Mismatch> {
         if !self.are_starts_wrong() {
             return None;
@@ -24,7 +24,7 @@ impl<'a> Advice<'a> {
         Some(self.describe_latest_starts())
     }
 
-    /// Describes the starts if even one was dropped at the last two due times.
+    /// Describes the invocations if even one was dropped at the last two due times.
     pub(super) fn dropped_start(&self) -> Option<Mismatch> {
         if count_dropped(&self.latest_records(2)) == 0 {
             return None;
@@ -37,8 +37,8 @@ impl<'a> Advice<'a> {
             .unwrap_or_else(|| self.describe_starts(self.job.calendar.as_ref()))
     }
 
-    /// Returns whether the start times are a mismatch. Dropped starts count as soon as they recur.
-    /// Late or rare starts count only if the job is overdue.
+    /// Returns whether the invocation times are a mismatch. Dropped invocations count as soon as
+    /// they recur. Late or rare invocations count only if the job is overdue.
     fn are_starts_wrong(&self) -> bool {
         let last_two = self.latest_records(2);
         let are_dropped = count_dropped(&last_two) >= 2;
@@ -49,7 +49,7 @@ impl<'a> Advice<'a> {
         let [previous, last] = last_two[..] else {
             return false;
         };
-        // If the starts have stopped altogether, that is why the job is overdue.
+        // If the invocations have stopped altogether, that is why the job is overdue.
         let usual_pause = last.started().since(previous.started()).max(DAY);
         let have_stopped = self.job.now > last.last_start() + (usual_pause + HOUR);
         let are_late = self.is_late(previous) && self.is_late(last);
@@ -68,12 +68,13 @@ impl<'a> Advice<'a> {
         records
     }
 
-    /// Returns whether the first start of a due time came from the scheduler, and after the grace.
+    /// Returns whether the first invocation of a due time came from the scheduler, and after the
+    /// grace.
     fn is_late(&self, record: &DueRecord) -> bool {
         !record.is_intended() && self.job.is_past_grace(record.stamp.at, record.started())
     }
 
-    /// Returns the host and the time of the last recorded start that no success has followed.
+    /// Returns the host and the time of the last recorded invocation that no success has followed.
     pub(crate) fn last_start(&self) -> Option<(&'a str, StoreTime)> {
         self.job
             .records
@@ -84,13 +85,14 @@ impl<'a> Advice<'a> {
             .max_by_key(|(_, at)| *at)
     }
 
-    /// Returns whether the last start was late, which may explain why the next has not come yet.
+    /// Returns whether the last invocation was late, which may explain why the next has not come
+    /// yet.
     pub(crate) fn was_started_late(&self) -> bool {
         let last = self.job.records.due_times().last();
         last.is_some_and(|record| self.is_late(record))
     }
 
-    /// Returns whether each of the last two starts followed a due time that had no start.
+    /// Returns whether each of the last two invocations followed a due time that had no invocation.
     fn are_starts_rare(&self) -> bool {
         let [first, second, third] = self.latest_records(3)[..] else {
             return false;
@@ -115,8 +117,8 @@ impl<'a> Advice<'a> {
         self.job.is_past_grace(expected, later.stamp.at)
     }
 
-    /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains
-    /// them.
+    /// Describes the scheduler's last invocations, and looks for a zone in which `calendar`
+    /// explains them.
     pub(super) fn describe_starts(&self, calendar: Option<&Calendar>) -> Mismatch {
         let records = self.latest_records(EXAMPLES);
         let mut starts = Vec::new();
@@ -146,8 +148,8 @@ impl<'a> Advice<'a> {
 }
 
 impl DueRecord {
-    /// Returns the time of the last recorded start, by the store's clock. A slightly early start
-    /// counts as being at its due time.
+    /// Returns the time of the last recorded invocation, by the store's clock. A slightly early
+    /// invocation counts as being at its due time.
     fn last_start(&self) -> StoreTime {
         let mut last = self.started().max(self.stamp.at);
         if let Some(dropped) = self.dropped().last() {
@@ -156,7 +158,7 @@ impl DueRecord {
         last.corrected_for(self.skew)
     }
 
-    /// Returns the first start, unless a person made it, and then the dropped ones.
+    /// Returns the first invocation, unless a person made it, and then the dropped ones.
     fn starts_by_scheduler(&self) -> impl Iterator<Item = HostTime> {
         let first = (!self.is_intended()).then(|| self.started());
         first.into_iter().chain(self.dropped().iter().copied())
@@ -167,8 +169,8 @@ fn count_dropped(records: &[&DueRecord]) -> usize {
     records.iter().map(|record| record.dropped().len()).sum()
 }
 
-/// Returns the nearest other offset from UTC, in seconds, at which each start is punctual. Whole
-/// hours come before half hours.
+/// Returns the nearest other offset from UTC, in seconds, at which each invocation is punctual.
+/// Whole hours come before half hours.
 fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32> {
     let own = calendar.offset(*starts.last()?);
 
@@ -189,8 +191,8 @@ fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32>
     })
 }
 
-/// Returns whether a start came within a minute of a due time. The start may be early, because the
-/// host's clock may be a little behind the scheduler's.
+/// Returns whether an invocation came within a minute of a due time. The invocation may be early,
+/// because the host's clock may be a little behind the scheduler's.
 fn is_punctual(started: HostTime, calendar: &Calendar) -> bool {
     calendar.next(started - MINUTE) <= started + MINUTE
 }
@@ -201,7 +203,7 @@ mod tests {
     use crate::schedule::fixtures::{TestKey, at, hourly, interval};
 
     #[test]
-    fn one_dropped_start_is_occasional_and_two_are_a_mismatch() {
+    fn one_dropped_invocation_is_occasional_and_two_are_a_mismatch() {
         let mut key = TestKey::with_successes(&[60]);
         key.arrive(&hourly(80));
         assert_eq!(key.state(80).advice().mismatch(), None);
@@ -217,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn late_starts_are_a_mismatch_only_while_the_job_is_overdue() {
+    fn late_invocations_are_a_mismatch_only_while_the_job_is_overdue() {
         let key = TestKey::with_successes(&[80, 140]);
         assert_eq!(key.state(150).advice().mismatch(), None);
         let mismatch = key.state(196).advice().mismatch();
@@ -225,14 +227,14 @@ mod tests {
     }
 
     #[test]
-    fn starts_that_have_stopped_for_a_day_and_an_hour_explain_nothing() {
+    fn late_invocations_are_no_mismatch_once_none_has_come_for_25_hours() {
         let key = TestKey::with_successes(&[80, 140]);
         assert!(key.state(140 + 25 * 60).advice().mismatch().is_some());
         assert_eq!(key.state(141 + 25 * 60).advice().mismatch(), None);
     }
 
     #[test]
-    fn starts_are_rare_once_they_have_skipped_a_due_time_twice() {
+    fn invocations_are_rare_once_they_have_skipped_a_due_time_twice() {
         assert_eq!(
             TestKey::with_successes(&[60, 180])
                 .state(260)
@@ -250,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn the_starts_before_a_change_of_the_times_are_not_rare() {
+    fn the_invocations_before_a_change_of_the_times_are_not_rare() {
         let mut key = TestKey::with_successes(&[60, 120, 180]);
         let mut row = crate::records::ScheduleRow::read(&key.rows).expect("a schedule");
         row.set_times(HOUR, Some("CRON_TZ=UTC 20 * * * *".to_owned()));
@@ -260,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_zone_in_which_all_starts_are_punctual_is_suggested() {
+    fn the_nearest_zone_in_which_all_invocations_are_punctual_is_suggested() {
         let nightly = "CRON_TZ=UTC 0 2 * * *".parse().expect("a calendar");
         let offset = |minutes: [u32; 2]| offset_that_explains(&minutes.map(at), &nightly);
         assert_eq!(offset([60, 25 * 60]), Some(3600));
@@ -268,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn the_starts_of_an_interval_have_no_delay_that_a_grace_could_allow_for() {
+    fn the_mismatch_of_an_interval_job_reports_no_delay() {
         let mut key = TestKey::default();
         key.run(&interval(60), 0);
         let mismatch = key.state(80).advice().describe_starts(None);

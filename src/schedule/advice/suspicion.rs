@@ -1,7 +1,12 @@
-//! Notices that hosts keep starting one program with different commands.
+//! Notices that hosts keep running one program with different commands, called *variants*.
 //!
 //! That may be one job with a per-host argument, or two jobs of which one never runs. dblock cannot
-//! tell which, so it warns once and raises no alarm.
+//! tell which, so it records a `Suspicion`, warns once and raises no alarm.
+//!
+//! A suspicion arises when at least two variants have outlasted a deployment. It keeps two of them
+//! as examples. Their job ids are *equal* if the commands differ only in long numbers, such as
+//! dates or addresses. *Different* ids are stronger evidence, and only they lead to a warning from
+//! cron.
 
 use std::time::Duration;
 
@@ -13,15 +18,15 @@ use crate::schedule::decision::due::{DAY, HOUR, ScheduledStart};
 use crate::system::moment::HostTime;
 
 /// For this long after a suspicion arises, a new command joins it instead of raising another. The
-/// command's host may have been off at first.
+/// command's host may have been switched off at first.
 const SETTLING: Duration = DAY.saturating_mul(7);
 
-/// How long commands must stop differing before a suspicion can be dropped. A shorter pause may
-/// only mean that a host was off during a deployment.
+/// How long the hosts must agree on the command before a suspicion can be dropped. A shorter
+/// agreement may only mean that a host was switched off during a deployment.
 const PAUSE: Duration = DAY.saturating_mul(2);
 
-/// A command is noticed only if it differs from the run's, which depends on who gets the lock. So a
-/// command has to be absent for this long before the hosts of a frequent job count as agreeing.
+/// How long a variant of a frequent job must go unseen before the hosts count as agreeing. A
+/// variant is seen only when a host with another command wins the lock, which is up to chance.
 const ABSENCE: Duration = HOUR.saturating_mul(3);
 
 impl Suspicion {
@@ -34,11 +39,12 @@ impl Suspicion {
         have_one_id(&self.jobs)
     }
 
-    /// Returns whether `count` commands, among them `jobs`, call for a new suspicion in place of this
-    /// one.
+    /// Returns whether to replace this suspicion with a new one, now that `command_count` variants
+    /// are known, among them `jobs`. That is so if `jobs` are better examples, or if there are more
+    /// variants than before and it is too late for them to join.
     fn is_outgrown_by(&self, jobs: &[JobIdentity; 2], count: usize, due_time: HostTime) -> bool {
-        // The examples follow the latest starts, so a printed suspicion may have had different ids
-        // before.
+        // Different ids are better examples than equal ones. But a printed suspicion is kept: its
+        // examples change with each invocation, so it may have been printed with different ids.
         let is_clearer = !self.is_printed() && self.has_one_id() && !have_one_id(jobs);
         let has_settled = due_time.since(self.first) > SETTLING;
         is_clearer || (has_settled && count > self.count)
@@ -46,7 +52,7 @@ impl Suspicion {
 }
 
 impl<'a> Advice<'a> {
-    /// Returns the suspicion while both commands are being started, unless two jobs are proven.
+    /// Returns the suspicion while hosts still invoke both commands, unless two jobs are proven.
     pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
         let suspicion = self.evidence.variants.suspicion()?;
         if !self.job.records.is_recent(suspicion.last) || self.two_jobs().is_some() {
@@ -57,8 +63,9 @@ impl<'a> Advice<'a> {
 }
 
 impl Observer<'_> {
-    /// Tracks the differing commands of a run and of a start that the run serves. `texts` are the
-    /// digests of the two commands.
+    /// Records that two hosts had different commands for `due_time`, and raises a suspicion once
+    /// that has lasted. `jobs` are the job that ran and the one that was skipped. `texts` are the
+    /// digests of their commands.
     ///
     /// A job id ignores dates, so it identifies a command across days. If the two ids are equal,
     /// the commands may differ only by a date, so they count only if their exact texts persist.
@@ -89,8 +96,8 @@ impl Observer<'_> {
             .filter(|first_seen| due_time.since(*first_seen) >= harmless_for)
             .count();
 
-        // Prefer a suspicion about different ids while those still occur: they are clearer
-        // evidence.
+        // While commands with different ids still occur, a pair with equal ids must not displace a
+        // suspicion about them.
         let has_clearer = variants.has_different_ids()
             && variants
                 .suspicion()
@@ -101,8 +108,8 @@ impl Observer<'_> {
         }
     }
 
-    /// Forgets the commands that hosts no longer start, and a suspicion about other commands once
-    /// the hosts have agreed for long enough.
+    /// Forgets the variants that no host invokes any more. Once the hosts have agreed for long
+    /// enough, also drops the suspicion, unless it is about `jobs`.
     fn forget_old_variants(&mut self, due_time: HostTime, jobs: &[JobIdentity; 2]) {
         let variants = &mut self.evidence.variants;
         let records = &self.job.records;
@@ -115,7 +122,7 @@ impl Observer<'_> {
             records.is_recent(last) || (still_differ && due_time.since(last) < ABSENCE)
         });
 
-        // If the hosts have agreed for longer than `PAUSE`, new commands start a new suspicion.
+        // Dropping the old suspicion lets `jobs` raise a new one, with a warning of its own.
         let have_agreed = !has_kept_any && !have_just_differed;
         if have_agreed {
             variants.drop_suspicion_if(|known| {
@@ -124,10 +131,11 @@ impl Observer<'_> {
         }
     }
 
-    /// Returns the suspicion if no other start has printed it, and records that this one does.
+    /// Returns the suspicion for this invocation to print, unless another has printed it. Records
+    /// the claim, so that no other invocation prints it too.
     pub(super) fn print_suspicion(&mut self, start: &ScheduledStart) -> Option<Suspicion> {
-        // Every release has been silent about commands that differ only in long numbers, such as an
-        // address for each host. Those lines stay silent under cron.
+        // No released version warns about commands that differ only in long numbers, such as an
+        // address for each host. Keep it so, or an upgrade would make cron send mail.
         if self.advice().suspicion()?.has_one_id() {
             return None;
         }
@@ -147,8 +155,8 @@ mod tests {
     use crate::schedule::Warning;
     use crate::schedule::fixtures::{TestKey, now, start, start_of_any_line};
 
-    /// Plays 50 hours in which the first of two starts runs the job. Returns the hours at which the
-    /// second prints a suspicion.
+    /// Plays 50 hours in which the first of two invocations runs the job. Returns the hours at
+    /// which the second prints a suspicion.
     fn play(key: &mut TestKey, starts: impl Fn(u32) -> [ScheduledStart; 2]) -> Vec<u32> {
         let prints = |hour: &u32| {
             let [first, second] = starts(hour * 60);
@@ -169,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn an_argument_or_a_directory_for_each_host_is_mentioned_once() {
+    fn a_per_host_argument_or_directory_is_warned_about_once() {
         for commands in [["run east", "run west"], ["/opt/run", "/srv/run"]] {
             let command = |host: usize, minute| format!("{} {}", commands[host], 9000 + minute);
             assert_eq!(outcome(["a", "b"], command), (vec![24], true));
@@ -196,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_commands_times_and_own_names_are_not_suspected() {
+    fn commands_that_differ_at_most_in_a_time_or_the_host_name_are_not_suspected() {
         let hosts = ["db1", "db2"];
         let silent = (vec![], false);
         assert_eq!(outcome(hosts, |_, _| "dump -h db1".into()), silent);
@@ -223,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_pause_the_same_commands_are_old_news_and_others_are_not() {
+    fn after_hosts_have_agreed_only_new_variants_are_warned_about_again() {
         let printed = |later: &'static str| {
             let mut key = TestKey::default();
             let command = |hour| match hour {
@@ -243,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_differs_now_and_then_does_not_make_other_commands_old_news() {
+    fn a_number_that_differs_now_and_then_does_not_suppress_a_warning_about_new_variants() {
         let mut key = TestKey::default();
         let mut printed = Vec::new();
         for minute in (60..7500).step_by(30) {

@@ -1,7 +1,8 @@
 //! The advice does not affect the decision.
 //!
-//! Its facts in the journal do take room there, and a full journal forgets its oldest due times. Only
-//! a start for one of those can notice that, which takes a wrong clock or several lines for the key.
+//! Its facts in the journal do take room there, and a full journal forgets its oldest due times.
+//! Only an invocation for one of those can notice that, which takes a wrong clock or several lines
+//! for the key.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -28,7 +29,7 @@ const LINES: [Option<&str>; 4] = [
     None,
 ];
 
-/// A start, and how its run would end: with a status, or with the death of its host.
+/// An invocation, and how its run would end: with a status, or with the death of its host.
 #[derive(Clone, Debug)]
 struct Step {
     pause: u32,
@@ -69,7 +70,8 @@ impl Forgery {
     }
 }
 
-/// Times and digests are drawn from those that the starts have, so that the advice acts on them.
+/// Times and digests are drawn from those that the invocations have, so that the advice acts on
+/// them.
 fn time() -> impl Strategy<Value = HostTime> {
     (0..60_u32).prop_map(|third| at(third * 20))
 }
@@ -167,11 +169,12 @@ prop_compose! {
     }
 }
 
-/// What the decision has said about a start: its due time, the reason to skip it on arrival and
-/// after a grant, and whether the job is overdue afterwards.
+/// What the decision has said about an invocation: its due time, the reason to skip it on arrival
+/// and after a grant, and whether the job is overdue afterwards.
 type StartDecisions = (HostTime, Option<SkipReason>, Option<SkipReason>, bool);
 
-/// Also returns how many due times the journal had room for at each of a start's two check-ins.
+/// Also returns how many due times the journal had room for at each of an invocation's two
+/// check-ins.
 fn play(steps: &[Step], is_forged: bool) -> Vec<([usize; 2], StartDecisions)> {
     let mut key = TestKey::default();
     let mut minute = 60;

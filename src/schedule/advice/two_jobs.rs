@@ -4,11 +4,11 @@
 //! one job. So the journal first records a [`CommandDifference`], which is reported only once two
 //! jobs are certain. Version 0.2.1 reads that verdict too, and so reports the same.
 //!
-//! | the start and the run have | verdict |
+//! | the invocation and the run have | verdict |
 //! |---|---|
 //! | one command, apart from the names of their hosts | one job |
 //! | one host and one minute, twice in a row | two jobs: see `double_start.rs` |
-//! | one host, and no further due time within a day | two jobs if their ids differ, and [`Observer::is_next_in_a_loop`] |
+//! | one host, and no further due time within a day | two jobs if their ids differ, and [`Observer::looks_like_script_loop`] |
 //! | one program, on two hosts | at most a suspicion: see `suspicion.rs` |
 //! | anything else | two jobs if their ids differ, and [`are_two_jobs`] |
 
@@ -23,10 +23,11 @@ use crate::schedule::decision::due::{MINUTE, ScheduledStart};
 use crate::schedule::decision::start::Trigger;
 
 impl Observer<'_> {
-    /// Compares the commands of a start and of the run that serves it, and records any difference.
+    /// Compares the commands of an invocation and of the run for its due time, and records any
+    /// difference.
     ///
-    /// Returns the mismatch if this start is the one to report it: the first of its due time for
-    /// which the difference is certain.
+    /// Returns the mismatch if this invocation is the one to report it: the first of its due time
+    /// for which the difference is certain.
     pub(super) fn check_for_two_jobs(&mut self, start: &ScheduledStart) -> Option<Mismatch> {
         let pair = self.pair(start)?;
         // A person may run any command under the key.
@@ -50,7 +51,7 @@ impl Observer<'_> {
 
     /// Returns whether the run's host is starting the key again, as a script with a loop does. A
     /// line with `--grace` may start all day long, and its command may be edited meanwhile. For
-    /// such a line, only a start right after the run counts.
+    /// such a line, only an invocation right after the run counts.
     fn is_next_in_a_loop(&self, pair: &Pair<'_>) -> bool {
         let start = pair.start;
         let asks_once = start.policy.grace.is_none() && start.is_on_time();
@@ -58,8 +59,8 @@ impl Observer<'_> {
         pair.has_one_host() && start.trigger != Trigger::Reboot && (asks_once || follows_run)
     }
 
-    /// Tracks the commands of a start and of the run that serves it, if they are variants. Returns
-    /// the suspicion if `may_print` is set and no other start has printed it.
+    /// Tracks the commands of an invocation and of the run for its due time, if they are variants.
+    /// Returns the suspicion if `may_print` is set and no other invocation has printed it.
     pub(super) fn check_for_variants(
         &mut self,
         start: &ScheduledStart,
@@ -82,7 +83,8 @@ impl Observer<'_> {
         }
     }
 
-    /// Looks at a start that is about to run the job after a run for the same due time has failed.
+    /// Looks at an invocation that is about to run the job after a run for the same due time has
+    /// failed.
     pub(super) fn check_for_two_jobs_at_takeover(&mut self, start: &ScheduledStart) {
         if let Some(pair) = self.pair(start)
             && !pair.run.is_manual
@@ -146,8 +148,8 @@ impl Observer<'_> {
     }
 }
 
-/// Returns whether a start and the run that serves it cannot be versions of one job. `difference` is
-/// what was known before this start.
+/// Returns whether an invocation and the run for its due time cannot be versions of one job.
+/// `difference` is what was known before this invocation.
 fn are_two_jobs(pair: &Pair<'_>, difference: &CommandDifference) -> bool {
     let Pair { start, run, .. } = pair;
     let skipped = &start.identity.job;
@@ -183,7 +185,8 @@ mod tests {
     use crate::records::Origin;
     use crate::schedule::fixtures::{TestKey, at, start, start_of_line};
 
-    /// Runs `report --old` on web-1, and returns whether a start of another command reports it.
+    /// Runs `report --old` on web-1, and returns whether an invocation of another command reports
+    /// it.
     fn is_reported_for_due_time(key: &mut TestKey, host: &str, command: &str, minute: u32) -> bool {
         key.run(&start("web-1", "report --old", minute), 0);
         let mismatch = key.arrive(&start(host, command, minute)).mismatch();
@@ -288,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn one_start_reports_for_each_due_time() {
+    fn one_invocation_reports_for_each_due_time() {
         let mut key = TestKey::default();
         assert!(is_reported_for_due_time(&mut key, "web-1", "export", 60));
         assert_eq!(key.arrive(&start("web-2", "export", 60)).mismatch(), None);

@@ -270,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_start_lies_between_two_due_times() {
+    fn finds_the_due_times_before_and_after_a_moment() {
         let berlin = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").expect("a zone");
         let table = "\
             0 2 * * *              | 01-08 02:00:00+01 | 01-08 02:00+01 | 01-09 02:00+01

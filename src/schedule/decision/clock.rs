@@ -2,7 +2,7 @@
 //!
 //! A host chooses its due time by its own clock, so a wrong clock runs the job for the wrong due
 //! time. But if the two clocks disagree, either may be wrong. So the host trusts its own clock
-//! until another start has agreed with the store's.
+//! until another invocation has agreed with the store's.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ pub(in crate::schedule) enum HostClock {
     Accepted,
     /// The two clocks disagree, and nothing shows which is wrong.
     Disputed { skew: i64 },
-    /// The two clocks disagree, and another start has agreed with the store.
+    /// The two clocks disagree, and another invocation has agreed with the store.
     Wrong {
         skew: i64,
-        /// Whether this start must report the clock. Of hosts that start together, only the first
-        /// does.
+        /// Whether this invocation must report the clock. Of hosts that start together, only the
+        /// first does.
         is_first: bool,
     },
 }
@@ -32,16 +32,16 @@ impl HostClock {
         matches!(self, Self::Wrong { .. })
     }
 
-    /// Returns the start, adjusted for this verdict.
+    /// Returns the invocation, adjusted for this verdict.
     pub(in crate::schedule) fn adjust(self, mut start: ScheduledStart) -> ScheduledStart {
         match self {
             Self::Accepted => start,
-            // The start keeps its due time. A nonzero skew marks its records as doubtful.
+            // The invocation keeps its due time. A nonzero skew marks its records as doubtful.
             Self::Disputed { skew } => {
                 start.admission.skew = skew;
                 start
             }
-            // The start gets the due time that it has by the store's clock.
+            // The invocation gets the due time that it has by the store's clock.
             Self::Wrong { skew, .. } => {
                 let started = start.started.corrected_for(skew);
                 start.moved(start.every.clone(), started.taken_as_host_time())
@@ -51,7 +51,8 @@ impl HostClock {
 }
 
 impl ScheduledJob {
-    /// Returns the last start whose clock disagreed with the store's, unless that was long ago.
+    /// Returns the last invocation whose clock disagreed with the store's, unless that was long
+    /// ago.
     pub(in crate::schedule) fn wrong_clock(&self) -> Option<&WrongClock> {
         let remembered_for = (self.interval() * 2).max(DAY);
         self.records
@@ -72,8 +73,8 @@ impl ScheduledJob {
 
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
         if start.is_interval() || is_within(skew, tolerance) {
-            // This start confirms the store's clock, so any host that disagreed with the store is
-            // wrong.
+            // This invocation confirms the store's clock, so any host that disagreed with the store
+            // is wrong.
             let mut refuted = self.records.wrong_clock().cloned();
             if let Some(clock) = &mut refuted {
                 clock.refuted = true;
@@ -81,7 +82,8 @@ impl ScheduledJob {
             return (HostClock::Accepted, refuted);
         }
 
-        // Without an earlier disagreement, the empty entry dates from 1970, so this start is the first.
+        // Without an earlier disagreement, the empty entry dates from 1970, so this invocation is
+        // the first.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let is_proven_wrong =
             wrong_clock.refuted || self.has_other_host_just_agreed(start, tolerance);
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_start_with_a_right_clock_settles_the_dispute() {
+    fn a_later_invocation_that_agrees_with_the_store_proves_the_other_clock_wrong() {
         let mut key = TestKey::default();
         arrive_ahead(&mut key, "fast", 60);
         key.arrive(&start("web-1", "report", 61));

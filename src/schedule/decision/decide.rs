@@ -1,4 +1,4 @@
-//! A start's check-in, and the decision whether it runs the job.
+//! An invocation's check-in, and the decision whether it runs the job.
 
 use std::time::Duration;
 
@@ -10,47 +10,47 @@ use super::skip_reason::SkipReason;
 use crate::lock::{Holder, Key, Token};
 use crate::records::journal::{DueRecord, WrongClock};
 
-/// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
-/// that a large fleet does not use up the store's connections.
+/// How many invocations of one due time may ask for the key and wait in its queue. The others poll,
+/// so that a large fleet does not use up the store's connections.
 const QUEUE_PLACES: u8 = 4;
 
-/// A start's call to the store.
+/// An invocation's call to the store, which asks whether to run the job.
 #[derive(Clone, Debug, Hash)]
 pub struct CheckIn {
     pub(crate) key: Key,
     pub(crate) start: ScheduledStart,
-    /// The time since the start.
+    /// The time since dblock was started.
     pub(crate) waited: Duration,
     pub(crate) stage: Stage,
 }
 
-/// How far a start has come.
+/// How far an invocation has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stage {
-    /// The start's first call, before it requests the lock. The call is repeated after the head
-    /// start of the preferred hosts.
+    /// The invocation's first call, before it requests the lock. The call is repeated after the
+    /// head start of the preferred hosts.
     Arriving,
-    /// The start polls outside the key's queue, which only the first few starts join.
+    /// The invocation polls outside the key's queue, which only the first few invocations join.
     Polling,
-    /// The start has requested the lock, and was refused.
+    /// The invocation has requested the lock, and was refused.
     Refused,
-    /// The start holds the lease, and is about to run the job.
+    /// The invocation holds the lease, and is about to run the job.
     Granted(Token),
 }
 
-/// What a start has to do.
+/// What an invocation has to do.
 #[derive(Debug)]
 pub(in crate::schedule) struct Decision {
-    /// The start, with all that is known about it now.
+    /// The invocation, with all that is known about it now.
     pub start: ScheduledStart,
-    /// Why the start need not run the job, if it need not.
+    /// Why the invocation need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,
-    /// Whether the start should check in again later, instead of requesting the lock now.
+    /// Whether the invocation should check in again later, instead of requesting the lock now.
     pub polls: bool,
-    /// Whether the start takes one of the places in the key's queue.
+    /// Whether the invocation takes one of the places in the key's queue.
     pub takes_queue_place: bool,
     pub clock: HostClock,
-    /// The record of wrong clocks, updated for this start.
+    /// The record of wrong clocks, updated for this invocation.
     pub wrong_clock: Option<WrongClock>,
 }
 
@@ -64,7 +64,7 @@ impl Decision {
     }
 }
 
-/// Answers a start. `holders` are the key's leases and blocks.
+/// Decides whether an invocation runs the job. `holders` are the key's leases and blocks.
 pub(in crate::schedule) fn decide(
     job: &ScheduledJob,
     call: &CheckIn,
@@ -72,7 +72,7 @@ pub(in crate::schedule) fn decide(
 ) -> Decision {
     let mut job = job.clone();
 
-    // Which due time is this start for? That is decided on arrival, and later calls carry the
+    // Which due time is this invocation for? That is decided on arrival, and later calls carry the
     // result in `call.start`.
     let mut start = call.start.clone();
     let mut clock = HostClock::Accepted;
@@ -85,16 +85,17 @@ pub(in crate::schedule) fn decide(
     }
     start.admission.last_due = job.last_success_before(&start);
 
-    // Does the job still have to run? Once the start has the lock, no holder can be in its way.
+    // Does the job still have to run? Once the invocation has the lock, no holder can be in its
+    // way.
     let in_the_way: &[Holder] = match call.stage {
         Stage::Granted(_) => &[],
         Stage::Arriving | Stage::Polling | Stage::Refused => holders,
     };
     let skip_reason = job.skip_reason(&start, in_the_way, call.waited);
-    // Even a start that skips for now may have to take over from a run that fails.
+    // Even an invocation that skips for now may have to take over from a run that fails.
     let may_be_needed = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
 
-    // Should it poll instead of asking for the key? A start by a person may always ask.
+    // Should it poll instead of asking for the key? An invocation by a person may always ask.
     let places_taken = job
         .records
         .record(&start)

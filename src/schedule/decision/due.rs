@@ -1,4 +1,5 @@
-//! Maps a start of `run --every` to its due time. The mapping uses the host's clock, as cron does.
+//! Maps an invocation of `run --every` to its due time. The mapping uses the host's clock, as cron
+//! does.
 
 use std::cmp::Reverse;
 use std::iter::successors;
@@ -13,26 +14,27 @@ use crate::records::{JobEndCause, Stamp};
 use crate::system::clock;
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
-/// How long after its due time a start counts as near, which allows for a line that sleeps first.
-/// Any two time zones differ by a multiple of these 15 minutes.
+/// How long after its due time an invocation counts as near, which allows for a line that sleeps
+/// first. Any two time zones differ by a multiple of these 15 minutes.
 pub(super) const NEAR: Duration = Duration::from_secs(15 * 60);
 
 pub(in crate::schedule) const MINUTE: Duration = Duration::from_secs(60);
 pub(in crate::schedule) const HOUR: Duration = Duration::from_secs(3600);
 pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
 
-/// How early a start may be for its due time. Less than a minute, so that cron's start at 01:59 does not
-/// count for 02:00.
+/// How early an invocation may be for its due time. Less than a minute, so that cron's invocation
+/// at 01:59 does not count for 02:00.
 const EARLY: Duration = Duration::from_secs(50);
 
 /// How far apart two lines for one key may be and still share a run. `--grace` overrides this.
 const STAGGER: Duration = Duration::from_secs(1800);
 
-/// The part of `--wait` that a start reserves for getting the lock, and never spends waiting for
-/// preferred hosts.
+/// The part of `--wait` that an invocation reserves for getting the lock, and never spends waiting
+/// for preferred hosts.
 const TIME_TO_GET_THE_LOCK: Duration = Duration::from_secs(10);
 
-/// The part of the grace that a start never spends waiting for preferred hosts. Capped at half the grace.
+/// The part of the grace that an invocation never spends waiting for preferred hosts. Capped at
+/// half the grace.
 const GRACE_KEPT: Duration = Duration::from_secs(300);
 
 /// How long a manual run of an interval job suppresses cron's runs.
@@ -42,15 +44,15 @@ pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
 #[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub enum Every {
-    /// Once per interval. Intervals are not aligned, so each start is its own due time, and a
-    /// success covers the starts of the next half interval.
+    /// Once per interval. Intervals are not aligned, so each invocation is its own due time, and a
+    /// success covers the invocations of the next half interval.
     Interval(Duration),
     /// At the times of a cron expression.
     Calendar(Calendar),
 }
 
 impl Every {
-    /// Returns the due time of a start, by the same clock.
+    /// Returns the due time of an invocation, by the same clock.
     pub(in crate::schedule) fn due_time_of<C: Clock>(&self, started: Moment<C>) -> Moment<C> {
         let [_previous, at, _next] = due_times(self, started);
         at
@@ -75,21 +77,22 @@ pub(in crate::schedule) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) 
     one.max(other).since(one.min(other))
 }
 
-/// Returns whether about a day or more lies between two starts. The tolerance is half a `period`, up to
-/// 90 minutes, so a daily job also qualifies on a day of 23 hours.
+/// Returns whether about a day or more lies between two invocations. The tolerance is half a
+/// `period`, up to 90 minutes, so a daily job also qualifies on a day of 23 hours.
 pub(crate) fn is_a_day_after(started: HostTime, earlier: HostTime, period: Duration) -> bool {
     distance(started, earlier) + (period / 2).min(HOUR * 3 / 2) >= DAY
 }
 
-/// One start of a scheduled job on one host, whether or not it goes on to run the job.
+/// One invocation of dblock for a scheduled job on one host, whether or not it goes on to run the
+/// job. Names in the code call this a *start*.
 ///
-/// Three hosts with the same crontab entry make three starts for each due time.
+/// Three hosts with the same crontab entry make three invocations for each due time.
 #[derive(Clone, Debug, Hash)]
 pub struct ScheduledStart {
     pub(crate) every: Every,
     /// When dblock was started.
     pub(crate) started: HostTime,
-    /// The due time of this start, and its neighbours.
+    /// The due time of this invocation, and its neighbours.
     pub(crate) due_at: HostTime,
     pub(in crate::schedule) previous: HostTime,
     pub(crate) next: HostTime,
@@ -106,7 +109,7 @@ pub struct ScheduledStart {
 }
 
 impl ScheduledStart {
-    /// Creates a non-interactive start with unlimited tries.
+    /// Creates a non-interactive invocation with unlimited tries.
     #[must_use]
     pub fn new(every: Every, started: i64) -> Self {
         Self::starting_at(every, HostTime::from_unix_millis(started))
@@ -134,7 +137,8 @@ impl ScheduledStart {
         }
     }
 
-    /// Sets the zones that the scheduler may use, and chooses the one that best fits the start.
+    /// Sets the zones that the scheduler may use, and chooses the one that best fits the
+    /// invocation.
     pub(crate) fn in_one_of(mut self, zones: &[TimeZone]) -> Self {
         if let Every::Calendar(calendar) = &self.every {
             self.zone_candidates = zones.iter().map(|zone| calendar.or_in(zone)).collect();
@@ -142,9 +146,9 @@ impl ScheduledStart {
         self.in_best_zone(None)
     }
 
-    /// Chooses the zone in which the start is on time. `proven` is the calendar that has fitted the
-    /// starts so far. Its zone is replaced only by one in which the start is punctual, because a
-    /// late start may fall within the grace in another zone by chance.
+    /// Chooses the zone in which the invocation is on time. `proven` is the calendar that has
+    /// fitted the invocations so far. Its zone is replaced only by one in which the invocation is
+    /// punctual, because a late invocation may fall within the grace in another zone by chance.
     pub(in crate::schedule) fn in_best_zone(self, proven: Option<&Calendar>) -> Self {
         let proven_due_time = match proven {
             Some(calendar) if self.zone_candidates.len() > 1 => {
@@ -167,7 +171,7 @@ impl ScheduledStart {
         best.unwrap_or(self)
     }
 
-    /// Returns the start in the zone that `--every` names, if the scheduler may use another.
+    /// Returns the invocation in the zone that `--every` names, if the scheduler may use another.
     pub(in crate::schedule) fn in_named_zone(&self) -> Option<Self> {
         if !self.names_zone {
             return None;
@@ -176,8 +180,8 @@ impl ScheduledStart {
         Some(self.with_calendar(named))
     }
 
-    /// Returns the start in a zone other than the named one, if it is near its due time in that
-    /// zone.
+    /// Returns the invocation in a zone other than the named one, if it is near its due time in
+    /// that zone.
     pub(in crate::schedule) fn in_unnamed_zone(&self) -> Option<Self> {
         self.zone_candidates
             .iter()
@@ -198,7 +202,7 @@ impl ScheduledStart {
         self.delay() < MINUTE
     }
 
-    /// Returns whether the start is punctual in any zone that the scheduler may use.
+    /// Returns whether the invocation is punctual in any zone that the scheduler may use.
     pub(in crate::schedule) fn is_punctual_somewhere(&self) -> bool {
         self.zone_candidates.iter().any(|calendar| {
             let due_at = Every::Calendar(calendar.clone()).due_time_of(self.started);
@@ -206,7 +210,7 @@ impl ScheduledStart {
         })
     }
 
-    /// Returns a punctual start for the next due time.
+    /// Returns a punctual invocation for the next due time.
     pub(in crate::schedule) fn following(&self) -> Self {
         Self {
             started: self.next,
@@ -217,7 +221,7 @@ impl ScheduledStart {
         }
     }
 
-    /// Returns the due times after this start's, up to `end`.
+    /// Returns the due times after this invocation's, up to `end`.
     pub(in crate::schedule) fn due_times_until(
         &self,
         end: HostTime,
@@ -226,7 +230,8 @@ impl ScheduledStart {
             .take_while(move |at| *at <= end)
     }
 
-    /// Returns this start with its due times recomputed for another schedule or start time.
+    /// Returns this invocation with its due times recomputed for another schedule or invocation
+    /// time.
     pub(in crate::schedule) fn moved(&self, every: Every, started: HostTime) -> Self {
         let [previous, due_at, next] = due_times(&every, started);
         Self {
@@ -239,7 +244,7 @@ impl ScheduledStart {
         }
     }
 
-    /// Returns the short name of the start's host.
+    /// Returns the short name of the invocation's host.
     pub(in crate::schedule) fn host(&self) -> &str {
         &self.identity.job.host
     }
@@ -269,22 +274,23 @@ impl ScheduledStart {
         Some(moment.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string())
     }
 
-    /// Returns the time from this start's due time to the next.
+    /// Returns the time from this invocation's due time to the next.
     pub(crate) fn period(&self) -> Duration {
         self.next.since(self.due_at)
     }
 
-    /// Returns the time from this start's due time to the previous or the next, whichever is nearer.
+    /// Returns the time from this invocation's due time to the previous or the next, whichever is
+    /// nearer.
     pub(in crate::schedule) fn spacing(&self) -> Duration {
         self.period().min(self.due_at.since(self.previous))
     }
 
-    /// Returns how long after its due time the start came.
+    /// Returns how long after its due time the invocation came.
     pub(in crate::schedule) fn delay(&self) -> Duration {
         self.started.since(self.due_at)
     }
 
-    /// Returns how late a start may be.
+    /// Returns how late an invocation may be.
     pub(in crate::schedule) fn grace(&self) -> Duration {
         self.policy.grace.unwrap_or(match self.every {
             Every::Interval(length) => length / 4,
@@ -292,7 +298,7 @@ impl ScheduledStart {
         })
     }
 
-    /// Returns whether the start is within the grace of a time in its calendar.
+    /// Returns whether the invocation is within the grace of a time in its calendar.
     pub(in crate::schedule) fn is_on_time(&self) -> bool {
         let Some(calendar) = self.calendar() else {
             return false;
@@ -305,7 +311,8 @@ impl ScheduledStart {
         self.delay().saturating_sub(set_back) <= self.grace()
     }
 
-    /// Returns whether a daily message is due again, if the start at `earlier` printed the last one.
+    /// Returns whether a daily message is due again, if the invocation at `earlier` printed the
+    /// last one.
     pub(crate) fn is_a_day_after(&self, earlier: HostTime) -> bool {
         is_a_day_after(self.started, earlier, self.period())
     }
@@ -315,7 +322,7 @@ impl ScheduledStart {
         self.period() > DAY + HOUR
     }
 
-    /// Returns the time from the start to the next due time.
+    /// Returns the time from the invocation to the next due time.
     pub(crate) fn remaining(&self) -> Duration {
         self.next.since(self.started)
     }
@@ -326,8 +333,8 @@ impl ScheduledStart {
         self.within_latest_start(self.remaining() / 2)
     }
 
-    /// Shortens a wait to what `--wait` allows. The limit counts from the due time, or with `--trigger
-    /// manual` from the start.
+    /// Shortens a wait to what `--wait` allows. The limit counts from the due time, or with
+    /// `--trigger manual` from when dblock was started.
     fn within_latest_start(&self, wait: Duration) -> Duration {
         let Some(limit) = self.policy.latest_start else {
             return wait;
@@ -354,7 +361,8 @@ impl ScheduledStart {
         self.policy.latest_start.is_some_and(|limit| delay > limit)
     }
 
-    /// Returns how long this start waits for the preferred hosts, unless the job is already done.
+    /// Returns how long this invocation waits for the preferred hosts, unless the job is already
+    /// done.
     pub(crate) fn head_start_of_others(&self) -> Duration {
         let Some(preference) = &self.policy.preference else {
             return Duration::ZERO;
@@ -363,15 +371,15 @@ impl ScheduledStart {
             return Duration::ZERO;
         }
 
-        // A start that waits beyond its `--wait` may no longer run the job.
+        // An invocation that waits beyond its `--wait` may no longer run the job.
         let spare = self
             .within_latest_start(Duration::MAX)
             .saturating_sub(TIME_TO_GET_THE_LOCK);
         preference.delay_within(self.slack().min(spare).min(self.spare_grace()))
     }
 
-    /// Returns how long a start may wait without becoming late. This counts from the due time,
-    /// because the waits of a script's steps add up.
+    /// Returns how long an invocation may wait without becoming late. This counts from the due
+    /// time, because the waits of a script's steps add up.
     fn spare_grace(&self) -> Duration {
         if self.delay() > self.grace() {
             return Duration::MAX;
@@ -380,13 +388,14 @@ impl ScheduledStart {
         self.grace().saturating_sub(kept + self.delay())
     }
 
-    /// Returns how long a start can be put off, and still be on time and able to wait for the key.
+    /// Returns how long an invocation can be put off, and still be on time and able to wait for the
+    /// key.
     pub(crate) fn slack(&self) -> Duration {
         self.wait_limit().min(self.grace()) / 2
     }
 
     /// Returns the lifetime of a `done` row, counted from the grant. It shrinks after a long
-    /// wait, so that the row does not suppress the next start.
+    /// wait, so that the row does not suppress the next invocation.
     pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {
         let excess = waited.saturating_sub(self.remaining() / 4);
         self.remaining() - excess.min(self.remaining() * 3 / 4)
@@ -394,14 +403,14 @@ impl ScheduledStart {
 
     /// Returns how long to stand by while another host runs the job under a lease of `ttl`. This
     /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
-    /// before the next start, so that no processes pile up.
+    /// before the next invocation, so that no processes pile up.
     pub(crate) fn standby(&self, ttl: Duration) -> Duration {
         let until_takeover = self.remaining() / 2 + ttl;
         let before_next_start = self.remaining() * 9 / 10;
         self.within_latest_start(until_takeover.min(before_next_start))
     }
 
-    /// Returns the time after which a run under another line counts for this start's due time.
+    /// Returns the time after which a run under another line counts for this invocation's due time.
     pub(in crate::schedule) fn earliest(&self) -> HostTime {
         let half_period = self.due_at.since(self.previous) / 2;
         let lead = match self.every {
@@ -439,7 +448,7 @@ impl ScheduledStart {
         }
     }
 
-    /// Returns whether a stamp is that of this start's due time, or of a later one.
+    /// Returns whether a stamp is that of this invocation's due time, or of a later one.
     fn is_reached_by(&self, stamp: Stamp) -> bool {
         // The same line in another time zone is the same job.
         let earliest = if stamp.line == self.line_checksum() {
@@ -450,21 +459,21 @@ impl ScheduledStart {
         stamp.at > earliest && self.due_at < stamp.until
     }
 
-    /// Returns whether a stamp is that of this start's due time.
+    /// Returns whether a stamp is that of this invocation's due time.
     pub(in crate::schedule) fn matches(&self, stamp: Stamp) -> bool {
         self.is_reached_by(stamp) && stamp.at < self.latest()
     }
 
-    /// Returns whether a run for `stamp` counts for this start. The run must be for the same due
-    /// time, or for a later one that the store's clock (`now`) has reached, although this host's
-    /// has not.
+    /// Returns whether a run for `stamp` counts for this invocation. The run must be for the same
+    /// due time, or for a later one that the store's clock (`now`) has reached, although this
+    /// host's has not.
     pub(in crate::schedule) fn is_covered_by(&self, stamp: Stamp, now: StoreTime) -> bool {
         let has_come = self.is_interval() || stamp.at.taken_as_store_time() <= now + MINUTE;
         self.matches(stamp) || (self.is_reached_by(stamp) && has_come)
     }
 }
 
-/// Returns the due time of a start, between the previous and the next one.
+/// Returns the due time of an invocation, between the previous and the next one.
 fn due_times<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
     match every {
         Every::Interval(length) => [started - *length, started, started + *length],
@@ -489,7 +498,7 @@ mod tests {
     use crate::schedule::fixtures::{at, hourly, interval};
 
     #[test]
-    fn a_start_belongs_to_the_last_due_time_unless_the_next_is_seconds_away() {
+    fn an_invocation_belongs_to_the_last_due_time_unless_the_next_is_seconds_away() {
         assert_eq!(hourly(60).due_at, at(60));
         let due_time = |seconds_early| {
             let started = at(120) - Duration::from_secs(seconds_early);
@@ -518,7 +527,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proven_zone_is_given_up_only_for_a_punctual_start() {
+    fn a_proven_zone_is_given_up_only_for_a_punctual_invocation() {
         let nightly: Calendar = "0 2 * * *".parse().expect("a calendar");
         let west = TimeZone::fixed(jiff::tz::offset(-3));
         let due_time = |minute| {

@@ -1,4 +1,4 @@
-//! Which of a job's records belong to the due time of a start.
+//! Which of a job's records belong to the due time of an invocation.
 
 use super::due::ScheduledStart;
 use super::job::ScheduledJob;
@@ -7,8 +7,8 @@ use crate::records::journal::DueRecord;
 use crate::records::{JobRecords, Run, TriedDue};
 
 impl DueRecord {
-    /// Returns whether this is the record of a start's due time. A record made early by a host with
-    /// a fast clock does not count for a host whose clock is right.
+    /// Returns whether this is the record of an invocation's due time. A record made early by a
+    /// host with a fast clock does not count for a host whose clock is right.
     fn belongs_to(&self, start: &ScheduledStart) -> bool {
         let is_ahead_of_time = self.skew > 0 && start.admission.skew == 0;
         start.matches(self.stamp) && !is_ahead_of_time
@@ -16,12 +16,12 @@ impl DueRecord {
 }
 
 impl JobRecords {
-    /// Returns the record of a start's due time.
+    /// Returns the record of an invocation's due time.
     pub(in crate::schedule) fn record(&self, start: &ScheduledStart) -> Option<&DueRecord> {
         self.position(start).map(|index| &self.due_times()[index])
     }
 
-    /// Returns the record of a start's due time, and adds it if this start is the first.
+    /// Returns the record of an invocation's due time, and adds it if this invocation is the first.
     pub(in crate::schedule) fn record_or_add(&mut self, start: &ScheduledStart) -> &mut DueRecord {
         let index = self.position(start).unwrap_or_else(|| {
             let record = DueRecord::new(
@@ -41,7 +41,7 @@ impl JobRecords {
         self.due_times().iter().rposition(|it| it.belongs_to(start))
     }
 
-    /// Returns the last run, if it was for the due time of a start.
+    /// Returns the last run, if it was for the due time of an invocation.
     pub(in crate::schedule) fn run_for(&self, start: &ScheduledStart) -> Option<Run> {
         let due_time = self.record(start)?.stamp.at;
         self.last_run().filter(|run| run.due == due_time)
@@ -53,7 +53,7 @@ impl JobRecords {
         self.run_for(start).is_some_and(|run| token <= run.token)
     }
 
-    /// Stores a start's grace and UTC offset. Other hosts need both to tell when the job is
+    /// Stores an invocation's grace and UTC offset. Other hosts need both to tell when the job is
     /// overdue.
     pub(in crate::schedule) fn follow_line_of(&mut self, start: &ScheduledStart) {
         let offset = start
@@ -64,7 +64,8 @@ impl JobRecords {
 }
 
 impl ScheduledJob {
-    /// Returns the results of the runs for a start's due time, if no later due time has been tried.
+    /// Returns the results of the runs for an invocation's due time, if no later due time has been
+    /// tried.
     pub(in crate::schedule) fn tried(&self, start: &ScheduledStart) -> Option<TriedDue> {
         let tried = self.records.last_tried_due()?;
         // An early run by a host with a fast clock does not count for a host whose clock is right.
@@ -81,7 +82,7 @@ mod tests {
     use crate::schedule::fixtures::{at, hourly, skew_of, start, without_starts};
 
     #[test]
-    fn starts_for_one_due_time_share_the_record_of_the_first() {
+    fn invocations_for_one_due_time_share_the_record_of_the_first() {
         let mut records = without_starts().records;
         records.record_or_add(&start("web-1", "report", 61));
         let record = records.record_or_add(&start("web-2", "report", 62));

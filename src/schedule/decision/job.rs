@@ -29,7 +29,7 @@ pub(crate) struct ScheduledJob {
 }
 
 impl ScheduledJob {
-    /// `row` may be one that is not yet among the key's `rows`.
+    /// Decodes the job. The schedule's `row` need not be among the key's `rows` yet.
     pub(in crate::schedule) fn read(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
         let records = JobRecords::read(row, rows, now);
         let now = now.store_time();
@@ -74,7 +74,7 @@ impl ScheduledJob {
         self.last_success().map(|(host, _)| host)
     }
 
-    /// Returns the time since [`Self::since`].
+    /// Returns the time since [`Self::done_or_created_at`].
     pub(crate) fn age(&self) -> Duration {
         self.now.since(self.since())
     }

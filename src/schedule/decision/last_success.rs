@@ -34,7 +34,7 @@ impl Schedule {
     }
 
     /// Returns the time since the job was due, if it is overdue. A quarter of the interval is
-    /// allowed for late starts and long runs.
+    /// allowed for late invocations and long runs.
     #[must_use]
     pub fn late(&self) -> Option<Duration> {
         let missed = self.ago > self.every + self.every / 4;
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quarter_of_the_interval_is_left_to_late_runs() {
+    fn a_job_is_overdue_only_after_a_quarter_of_its_interval_more() {
         let hours = |hours: u64| Duration::from_secs(hours * 3600);
         let late = |ago| {
             let schedule = Schedule {

@@ -1,7 +1,8 @@
-//! Whether a start runs the job, and whether the job is overdue. This module guarantees that a job
-//! runs once per due time, so it imports nothing from the rest of `schedule/`.
+//! Whether an invocation runs the job, and whether the job is overdue. This module guarantees that
+//! a job runs once per due time, so it imports nothing from the rest of `schedule/`.
 //!
-//! Every host's scheduler starts the job. Each start *checks in* with the store on arrival, while it
+//! Every host's scheduler starts the job. Each such invocation of dblock is a `ScheduledStart`,
+//! called a *start* in the names of this module. It *checks in* with the store on arrival, while it
 //! waits, and once more after it has been granted the lock. It runs the job if that last check-in
 //! finds no [`SkipReason`](skip_reason::SkipReason). A run records its end before it releases the
 //! lock, so the lock protects this decision like any other data.
@@ -12,13 +13,13 @@
 //! |---|---|
 //! | `decide.rs` | how a check-in is answered |
 //! | `job.rs` | the stored facts that the others read |
-//! | `skip_reason.rs` | what keeps a start from running the job: a success, no try left, another run, or the time |
-//! | `repeats.rs` | whether another start has begun the job, and whether that run was interrupted |
+//! | `skip_reason.rs` | what keeps an invocation from running the job: a success, no try left, another run, or the time |
+//! | `repeats.rs` | whether another invocation has begun the job, and whether that run was interrupted |
 //! | `progress.rs` | whether a run is in progress, and takes its usual time |
-//! | `due_records.rs`, `last_success.rs` | which records belong to a start; the part that every version has |
-//! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
-//! | `start.rs` | what else a start consists of: its trigger, its options, its identity, and what it learns |
-//! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
+//! | `due_records.rs`, `last_success.rs` | which records belong to an invocation; the part that every version has |
+//! | `due.rs`, `calendar.rs` | which due time an invocation belongs to, and how long it waits |
+//! | `start.rs` | what else an invocation consists of: its trigger, its options, its identity, and what it learns |
+//! | `zone.rs`, `clock.rs` | how earlier invocations choose its time zone, and correct a wrong clock |
 //! | `preference.rs` | how long it lets a preferred host go first |
 //! | `overdue.rs` | when the job is due next, and when it is overdue |
 

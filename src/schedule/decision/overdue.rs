@@ -8,7 +8,7 @@
 //! | `first_open_due_time()`, `start_of_grace()` | 02:00 |
 //! | `last_open_due_time(now)` | 03:00 |
 //! | `coming_due_time()` | 04:00 |
-//! | `late()` | 80 minutes |
+//! | `overdue_by()` | 80 minutes |
 
 use std::time::Duration;
 
@@ -45,8 +45,9 @@ impl ScheduledJob {
             return Some(self.first_open_due_time());
         }
         if self.records.is_new() {
-            // The first start may come at any time, so its due time says nothing. An hourly job that is
-            // first started at 01:40 has the due time 01:00, and would be overdue at once.
+            // The first invocation may come at any time, so its due time says nothing. An hourly
+            // job that is first started at 01:40 has the due time 01:00, and would be overdue at
+            // once.
             return Some(self.since());
         }
 
@@ -141,8 +142,8 @@ impl ScheduledJob {
         due_at.taken_as_store_time()
     }
 
-    /// Returns the due time of the job's first start. The schedule's creation is dated by the store's
-    /// clock, so it may precede that due time if the host's clock is fast.
+    /// Returns the due time of the job's first invocation. The schedule's creation is dated by the
+    /// store's clock, so it may precede that due time if the host's clock is fast.
     fn due_time_of_first_start(&self, calendar: &Calendar) -> StoreTime {
         let due = self.every().due_time_of(self.since());
         let next = calendar.next(due);
@@ -187,7 +188,7 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns when a punctual start for `due` stops waiting for the store or the key.
+    /// Returns when a punctual invocation for `due` stops waiting for the store or the key.
     pub(crate) fn end_of_wait(&self, due: StoreTime) -> StoreTime {
         let latest_start = self.records.latest_start().unwrap_or(Duration::MAX);
         due + latest_start.min(self.period(due) / 2)
@@ -195,8 +196,8 @@ impl ScheduledJob {
 
     /// Returns whether a host should have started the job again since `moment`.
     pub(crate) fn was_due_after(&self, moment: StoreTime) -> bool {
-        // New times count only from the edit. If an hourly job fails at 02:01, and is changed to every
-        // five minutes at 02:42, its next start is expected at 02:45 and not at 02:05.
+        // New times count only from the edit. If an hourly job fails at 02:01, and is changed to
+        // every five minutes at 02:42, its next invocation is expected at 02:45 and not at 02:05.
         let next = match self.records.overdue_edit() {
             Some(edit) if moment < edit.missed.last => edit.missed.last,
             Some(edit) => self.next_due(moment.max(edit.at)),
@@ -286,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_has_never_ended_is_late_from_its_first_start() {
+    fn a_job_that_has_never_ended_is_late_from_its_first_invocation() {
         let mut key = TestKey::default();
         key.arrive(&hourly(100));
         // The grace is a quarter of the 20 minutes until the next due time.

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn each_host_lets_ten_seconds_more_pass_up_to_thirty() {
+    fn each_host_waits_ten_seconds_longer_than_the_one_before_up_to_thirty() {
         let wait = |list, host| seconds(hourly(60), list, host);
         assert_eq!(
             ["a", "b", "c", "d", "e"].map(|host| wait("a,b, c d", host)),
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_is_close_to_the_end_of_its_wait_lets_nobody_go_first() {
+    fn an_invocation_that_is_close_to_the_end_of_its_wait_lets_nobody_go_first() {
         let (mut short_wait, mut late_start) = (hourly(60), hourly(65));
         short_wait.policy.latest_start = Some(Duration::from_secs(2));
         late_start.policy.latest_start = Some(Duration::from_secs(305));

@@ -27,7 +27,8 @@ impl ScheduledJob {
         row.kind == Kind::Run && !row.is_shared() && may_be_job
     }
 
-    /// Returns whether a lease of the job, in whatever state, was granted for the due time of a start.
+    /// Returns whether a lease of the job, in whatever state, was granted for the due time of an
+    /// invocation.
     pub(in crate::schedule) fn is_lease_for(
         &self,
         start: &ScheduledStart,
@@ -65,8 +66,8 @@ impl ScheduledJob {
 }
 
 impl ScheduledStart {
-    /// Returns whether a lease is recent enough to belong to a run for this start's due time. The start
-    /// then stands by, but cannot skip the job: the lease may be another command's.
+    /// Returns whether a lease is recent enough to belong to a run for this invocation's due time.
+    /// The invocation then stands by, but cannot skip the job: the lease may be another command's.
     pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
         row.state == State::Held && row.kind == Kind::Run && self.is_within_reach(row.held, waited)
     }
@@ -91,7 +92,7 @@ pub(super) fn refuses_requests(holders: &[Holder]) -> bool {
 }
 
 /// Returns whether a block or a live lease keeps the job from starting. An expired lease does not,
-/// because the next start takes it over.
+/// because the next invocation takes it over.
 pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
     holders
         .iter()
@@ -99,8 +100,8 @@ pub(in crate::schedule) fn is_held_back(holders: &[Holder]) -> bool {
 }
 
 /// Returns whether a run has taken longer than both the `longest` recent success and its own
-/// `--timeout` explain. Such a run is STUCK: its job can become overdue, and refused starts report
-/// it.
+/// `--timeout` explain. Such a run is STUCK: its job can become overdue, and refused invocations
+/// report it.
 pub(crate) fn is_too_long(run: &Holder, longest: Option<Duration>) -> bool {
     let limit = run.grant.owner.time_limit();
     let is_allowed = limit.is_some_and(|limit| limit.is_own && run.held <= limit.length);

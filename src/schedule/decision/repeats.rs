@@ -1,4 +1,5 @@
-//! Whether another start has already begun the job for a due time, and whether that run was interrupted.
+//! Whether another invocation has already begun the job for a due time, and whether that run was
+//! interrupted.
 
 use super::due::ScheduledStart;
 use super::job::ScheduledJob;
@@ -8,8 +9,8 @@ use crate::records::{RecordedRunState, Run};
 
 impl ScheduledJob {
     /// Returns the last run if it was interrupted: its job began, has no result, and is not
-    /// running. `holders` must come from the same read as the records. A start that holds the lock
-    /// can pass none.
+    /// running. `holders` must come from the same read as the records. An invocation that holds the
+    /// lock can pass none.
     pub(in crate::schedule) fn interrupted_run(&self, holders: &[Holder]) -> Option<Run> {
         let run = self.records.last_run()?;
         if !run.had_job || run.end == RecordedRunState::HasResult {
@@ -23,7 +24,7 @@ impl ScheduledJob {
         if is_running { None } else { Some(run) }
     }
 
-    /// Returns another start's interrupted run for the same due time.
+    /// Returns another invocation's interrupted run for the same due time.
     pub(in crate::schedule) fn interrupted_run_for(
         &self,
         start: &ScheduledStart,
@@ -33,7 +34,8 @@ impl ScheduledJob {
             .and(self.interrupted_run(holders))
     }
 
-    /// Counts the runs for this due time that are interrupted or in progress, except the start's own.
+    /// Counts the runs for this due time that are interrupted or in progress, except the
+    /// invocation's own.
     pub(in crate::schedule) fn runs_without_result(&self, start: &ScheduledStart) -> u16 {
         let record = self.records.record(start);
         let earlier = record.map_or(0, DueRecord::earlier_interruptions);
@@ -65,7 +67,8 @@ impl ScheduledJob {
         last_run.is_some_and(|run| run.token > self.records.last_ended())
     }
 
-    /// Returns the host on which another start has begun the job for this due time, if one has.
+    /// Returns the host on which another invocation has begun the job for this due time, if one
+    /// has.
     pub(in crate::schedule) fn earlier_run(&self, start: &ScheduledStart) -> Option<String> {
         let only_run = self
             .records
@@ -106,7 +109,7 @@ impl ScheduledJob {
         Some(&run.host)
     }
 
-    /// Like [`Self::host_of_only_run`], for the due times of a gap.
+    /// Like [`Self::host_of_at_most_once_run`], for the due times of a gap.
     pub(crate) fn host_of_only_run_in(&self, gap: Missed) -> Option<&str> {
         let span = gap.first..=gap.last;
         let run = self
@@ -117,8 +120,8 @@ impl ScheduledJob {
         Some(&run.host)
     }
 
-    /// Returns the last run for a due time, except the start's own run, which a repeated check-in would
-    /// find.
+    /// Returns the last run for a due time, except the invocation's own run, which a repeated
+    /// check-in would find.
     fn last_run_of_others(&self, start: &ScheduledStart) -> Option<Run> {
         let run = self.records.run_for(start)?;
         let is_own = run.started == start.started && run.job == start.identity.job;

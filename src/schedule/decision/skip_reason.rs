@@ -1,5 +1,5 @@
-//! Whether a start has to run its job. The reasons to skip are checked in this order: a resolution
-//! or a success for the due time, no tries left, a run in progress, an earlier run under
+//! Whether an invocation has to run its job. The reasons to skip are checked in this order: a
+//! resolution or a success for the due time, no tries left, a run in progress, an earlier run under
 //! `--at-most-once`, and the end of `--wait`.
 
 use std::time::Duration;
@@ -57,7 +57,7 @@ impl SkipReason {
         matches!(self, Self::OutOfTries(_) | Self::AlreadyStarted { .. })
     }
 
-    /// Returns whether another start takes care of the due time.
+    /// Returns whether another invocation, on any host, has run this due time or is running it.
     pub(crate) fn is_served(&self) -> bool {
         matches!(self, Self::Done { .. } | Self::Running)
     }
@@ -81,7 +81,7 @@ impl ScheduledJob {
 
     fn resolved(&self, start: &ScheduledStart, waited: Duration) -> Option<SkipReason> {
         let resolution = self.records.resolution.as_ref()?;
-        // With an interval, a start that has been waiting may have any due time.
+        // With an interval, an invocation that has been waiting may have any due time.
         let was_waiting = start.is_interval() && self.now.since(resolution.at) < waited;
         if !was_waiting && !self.has_recorded_success(start) {
             return None;
@@ -92,8 +92,9 @@ impl ScheduledJob {
         })
     }
 
-    /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the start
-    /// waits as usual: the holder may yet succeed, and a start that gives up must name the holder.
+    /// Applies `--at-most-once` and `--wait`, but only while the key is free. Otherwise the
+    /// invocation waits as usual: the holder may yet succeed, and an invocation that gives up must
+    /// name the holder.
     fn forbidden_start(
         &self,
         start: &ScheduledStart,
@@ -116,7 +117,7 @@ impl ScheduledJob {
         None
     }
 
-    /// Finds a success that counts for this start.
+    /// Finds a success that counts for this invocation.
     fn success(
         &self,
         start: &ScheduledStart,
@@ -130,7 +131,8 @@ impl ScheduledJob {
         let next_in = match start.every {
             Every::Interval(length) => match done_row {
                 Some(row) => row.remaining,
-                // A start that was suspended for a whole interval has outlasted the `done` row.
+                // An invocation that was suspended for a whole interval has outlasted the `done`
+                // row.
                 None if waited >= length && self.has_recorded_success(start) => Duration::ZERO,
                 None => return None,
             },
@@ -158,7 +160,8 @@ impl ScheduledJob {
                 .is_some_and(DueRecord::is_settled)
     }
 
-    /// Returns whether a `done` row covers a start. Version 0.1 reads and writes only these rows.
+    /// Returns whether a `done` row covers an invocation. Version 0.1 reads and writes only these
+    /// rows.
     fn done_row_covers(&self, start: &ScheduledStart, row: &Holder, waited: Duration) -> bool {
         match start.every {
             Every::Interval(length) => {
@@ -215,8 +218,8 @@ impl ScheduledJob {
         ))
     }
 
-    /// Skips the start if a run of this job is renewing its lease. Another command is no reason to
-    /// skip.
+    /// Skips the invocation if a run of this job is renewing its lease. Another command is no
+    /// reason to skip.
     fn skip_for_renewing_run(
         &self,
         start: &ScheduledStart,
@@ -255,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_serves_its_due_time_and_not_the_next() {
+    fn a_success_counts_for_its_due_time_and_not_the_next() {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         let done = SkipReason::Done {
@@ -335,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_holder_does_not_serve_a_due_time() {
+    fn a_holder_that_has_stopped_renewing_is_no_reason_to_skip() {
         let mut dying = lease(1, 30);
         dying.remaining = MINUTE / 10;
         let skip_reason = without_records().skip_reason(&hourly(60), &[dying], 30 * MINUTE);
@@ -343,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_run_for_the_last_due_time_does_not_serve_this_one() {
+    fn a_late_run_for_the_previous_due_time_counts_as_an_overrun() {
         let skip_reason = without_records().skip_reason(&hourly(120), &[lease(1, 45)], 30 * MINUTE);
         assert_eq!(skip_reason, Some(SkipReason::Overrun));
     }
@@ -370,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn another_command_on_the_key_neither_serves_nor_excuses_a_due_time() {
+    fn another_command_that_holds_the_key_is_no_reason_to_skip() {
         let mut key = TestKey::with_successes(&[60]);
         let reason = |key: &TestKey, minutes| {
             let mut other = lease(2, minutes);

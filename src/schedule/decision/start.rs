@@ -1,4 +1,5 @@
-//! The parts of a [`ScheduledStart`](super::due::ScheduledStart), in the order in which a start learns them.
+//! The parts of a [`ScheduledStart`](super::due::ScheduledStart), in the order in which an
+//! invocation learns them.
 
 use std::time::Duration;
 
@@ -6,14 +7,14 @@ use super::preference::Preference;
 use crate::records::{JobIdentity, Origin};
 use crate::system::moment::HostTime;
 
-/// What has caused a start.
+/// What has caused an invocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Trigger {
     #[default]
     Scheduler,
     /// The scheduler at boot, to make up for a due time that may have passed while the host was off.
     Reboot,
-    /// Probably a person: the start has a terminal, but so may a CI job.
+    /// Probably a person: the invocation has a terminal, but so may a CI job.
     Terminal,
     /// Certainly a person, who has said so with `--trigger manual`.
     Forced,
@@ -42,13 +43,14 @@ pub(crate) struct RunPolicy {
 }
 
 impl RunPolicy {
-    /// Returns whether the user has said that a second start for one due time matters.
+    /// Returns whether the user has limited the runs for one due time, with `--tries` or
+    /// `--at-most-once`.
     pub(in crate::schedule) fn limits_starts(&self) -> bool {
         self.tries.is_some() || self.at_most_once
     }
 }
 
-/// What distinguishes a start from other starts of the same key.
+/// What distinguishes an invocation from other invocations of the same key.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct StartIdentity {
     pub id: i64,
@@ -56,19 +58,19 @@ pub(crate) struct StartIdentity {
     pub origin: Option<Origin>,
 }
 
-/// What a start learns from the store at its check-ins.
+/// What an invocation learns from the store at its check-ins.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Admission {
-    /// Whether the start has already checked in once, before waiting for the preferred hosts.
+    /// Whether the invocation has already checked in once, before waiting for the preferred hosts.
     pub has_arrived: bool,
     /// How many milliseconds the host's clock is ahead of the store's. 0 unless the difference
     /// could select another due time.
     pub skew: i64,
     /// The due time of the last success.
     pub last_due: Option<HostTime>,
-    /// The host of the interrupted run that this start takes over from, known after its grant.
+    /// The host of the interrupted run that this invocation takes over from, known after its grant.
     pub restart_of: Option<String>,
-    /// Whether this start has to report that the due time's run was interrupted and will not be
-    /// restarted.
+    /// Whether this invocation has to report that the due time's run was interrupted and will not
+    /// be restarted.
     pub reports_interruption: bool,
 }

@@ -1,9 +1,9 @@
-//! Chooses the time zone in which a start's due time is computed.
+//! Chooses the time zone in which an invocation's due time is computed.
 //!
 //! Debian's cron passes `CRON_TZ` on without obeying it. So a zone that `--every` copies from that
-//! variable may not be the scheduler's. A start that is near its due time in just one of the two zones
-//! reveals the scheduler's zone. Until then, dblock uses the zone whose next due time is later, so that
-//! neither kind of cron raises a false alarm.
+//! variable may not be the scheduler's. An invocation that is near its due time in just one of the
+//! two zones reveals the scheduler's zone. Until then, dblock uses the zone whose next due time is
+//! later, so that neither kind of cron raises a false alarm.
 
 use super::calendar::Calendar;
 use super::due::{NEAR, ScheduledStart};
@@ -16,7 +16,8 @@ impl ScheduledJob {
             return start.in_best_zone(proven);
         };
 
-        // A calendar that was only declared, with no recorded start, proves nothing about the zone.
+        // A calendar that was only declared, with no recorded invocation, proves nothing about the
+        // zone.
         if self.records.due_times().is_empty() {
             proven = None;
         }
@@ -40,8 +41,8 @@ impl ScheduledJob {
         if takes_named { named } else { unnamed }
     }
 
-    /// Returns whether cron obeys `CRON_TZ`, if known. Earlier versions do not record that, so it is also
-    /// derived from the recorded starts.
+    /// Returns whether cron obeys `CRON_TZ`, if known. Earlier versions do not record that, so it
+    /// is also derived from the recorded invocations.
     fn is_cron_tz_obeyed(&self, start: &ScheduledStart) -> Option<bool> {
         if let Some(is_obeyed) = self.records.is_cron_tz_obeyed() {
             return Some(is_obeyed);
@@ -58,7 +59,7 @@ impl ScheduledJob {
             })
     }
 
-    /// Records what a start shows about its scheduler, once its zone has been chosen.
+    /// Records what an invocation shows about its scheduler, once its zone has been chosen.
     pub(in crate::schedule) fn note_zone(&mut self, start: &ScheduledStart) {
         if !start.trigger.is_manual()
             && start.is_near_due_time()
@@ -69,9 +70,9 @@ impl ScheduledJob {
         }
     }
 
-    /// Returns whether the stored calendar must switch to the named zone: the start fits that zone,
-    /// but the same fields are stored in another. Otherwise the stored zone would keep getting the
-    /// run whenever its due times come first.
+    /// Returns whether the stored calendar must switch to the named zone: the invocation fits that
+    /// zone, but the same fields are stored in another. Otherwise the stored zone would keep
+    /// getting the run whenever its due times come first.
     pub(in crate::schedule) fn has_to_adopt_named_zone(&self, start: &ScheduledStart) -> bool {
         let (Some(named), Some(stored)) = (start.in_named_zone(), &self.calendar) else {
             return false;
@@ -86,14 +87,14 @@ impl ScheduledJob {
             && !has_due_time_of(stored, &named)
     }
 
-    /// Returns whether the last due time, if there is one, had a start within its grace.
+    /// Returns whether the last due time, if there is one, had an invocation within its grace.
     fn was_started_on_time(&self) -> bool {
         let last = self.records.due_times().last();
         last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
     }
 
-    /// Returns the stored calendar if the last start was on time. That suggests that the calendar's
-    /// time zone is the scheduler's.
+    /// Returns the stored calendar if the last invocation was on time. That suggests that the
+    /// calendar's time zone is the scheduler's.
     fn proven_calendar(&self) -> Option<&Calendar> {
         if self.was_started_on_time() {
             self.calendar.as_ref()
@@ -103,8 +104,8 @@ impl ScheduledJob {
     }
 }
 
-/// Returns whether the scheduler obeys `CRON_TZ`. Returns `None` if the start is near a due time in both
-/// zones, or in neither.
+/// Returns whether the scheduler obeys `CRON_TZ`. Returns `None` if the invocation is near a due
+/// time in both zones, or in neither.
 fn obeys_cron_tz(start: &ScheduledStart) -> Option<bool> {
     let fits_named = start.in_named_zone()?.is_near_due_time();
     let fits_unnamed = start.in_unnamed_zone().is_some();
@@ -114,7 +115,7 @@ fn obeys_cron_tz(start: &ScheduledStart) -> Option<bool> {
     Some(fits_named)
 }
 
-/// Returns whether a calendar has the due time of a start.
+/// Returns whether a calendar has the due time of an invocation.
 fn has_due_time_of(calendar: &Calendar, start: &ScheduledStart) -> bool {
     calendar.last(start.due_at) == start.due_at
 }
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_asks_every_hour_runs_in_the_named_zone_whenever_it_begins() {
+    fn a_daily_job_invoked_every_hour_runs_in_the_named_zone_whenever_it_begins() {
         assert_eq!(runs(7..72, None), [7, 31, 55]);
         assert_eq!(runs(2..72, None), [2, 31, 55]);
         let day = Duration::from_secs(24 * 3600);

@@ -1,4 +1,13 @@
-//! The texts in cells: everything about a slot that the server does not add itself.
+//! Converts between dblock's rows and waiters, and what a key-value server stores.
+//!
+//! The server has one [`Cell`], a named string, for each slot in use and for each waiter. Its text
+//! is JSON: a [`SlotRecord`] or a [`WaiterRecord`]. Beside the text, a cell has the times when it
+//! was created and last renewed, and a sequence number, [`Cell::mark`], which is the fencing token
+//! of a lease. The client does not know these before it writes. So the text has no token, and its
+//! deadlines are offsets from those times.
+//!
+//! A [`Snapshot`] has the cells of one key. The methods here decode it, or build the
+//! [`CellChange`]s that the caller then sends. None does any I/O.
 
 use std::time::Duration;
 
@@ -13,15 +22,15 @@ use crate::lock::{
 use crate::store::WAITER_FORGOTTEN;
 use crate::store::queue::{HEARTBEAT, WaiterAhead};
 
-/// How long a cell stays after its end, so that `status` shows expired leases, and holders
-/// that were late can renew them.
+/// How long the server keeps a cell after its lease, so that `status` shows expired leases, and
+/// holders that were late can renew them.
 const LEFTOVER: Duration = Duration::from_secs(24 * 3600);
 
 /// The milliseconds that a lease appears to have left if it has expired by the clock, but the
 /// server's own timer still runs.
 const OVERDUE: i64 = 500;
 
-/// A placeholder token until the server has created the cell, whose mark is the token.
+/// The token of a grant that is not stored yet. The real one is the new cell's sequence number.
 pub(super) const UNKNOWN: Token = Token(0);
 
 /// The text of a slot's cell, in JSON. Durations are in milliseconds.
@@ -47,8 +56,9 @@ struct SlotRecord {
     lasts: Option<u64>,
     /// See [`Row::delay`].
     delay: i64,
-    /// From the grant to [`Row::keep_until`] and [`Row::done_until`]; 0 if not asked for.
+    /// From the grant to [`Row::keep_until`]; 0 if the row has no such deadline.
     keep: i64,
+    /// From the grant to [`Row::done_until`]; 0 if the row has no such deadline.
     done: i64,
 }
 
@@ -124,6 +134,7 @@ impl SlotRecord {
             // A released lease must not come back for a reader whose clock is behind.
             end.min(snapshot.now)
         } else if cell.timer.is_some() && end <= snapshot.now {
+            // The clock may have jumped. The lease is held until the server's own timer runs out.
             snapshot.now.saturating_add(OVERDUE)
         } else {
             end
@@ -153,8 +164,8 @@ impl SlotRecord {
     }
 }
 
-/// Converts a time such as [`Row::keep_until`] to milliseconds after the grant. 0 stays 0, which
-/// means that the term was not asked for.
+/// Converts a deadline such as [`Row::keep_until`] to milliseconds after the grant. In both forms,
+/// 0 means that there is no deadline.
 fn length_of_term(granted_at: i64, end: i64) -> i64 {
     if end == 0 {
         0
@@ -163,7 +174,7 @@ fn length_of_term(granted_at: i64, end: i64) -> i64 {
     }
 }
 
-/// The inverse of [`length_of_term`].
+/// The inverse of [`deadline_to_offset`].
 fn end_of_term(granted_at: i64, length: i64) -> i64 {
     if length == 0 {
         0
@@ -197,7 +208,8 @@ impl Snapshot {
         rules::holders(&self.rows(), self.moment())
     }
 
-    /// Returns the cells of either the active waiters or the stale ones.
+    /// Returns the cells of either the active waiters or the stale ones. A waiter is stale once it
+    /// has not renewed its cell for [`WAITER_FORGOTTEN`].
     pub(super) fn waiter_cells(&self, active: bool) -> impl Iterator<Item = (&Owner, &Cell)> {
         let is_active = |cell: &Cell| self.since(cell.renewed_at) < WAITER_FORGOTTEN;
         self.cells.iter().filter_map(move |cell| match &cell.name {
@@ -234,7 +246,7 @@ impl Snapshot {
         waiters
     }
 
-    /// Returns the changes that turn the slots into these rows.
+    /// Returns the changes after which the key has exactly these rows.
     pub(super) fn changes(&self, rows: &Rows) -> Vec<CellChange> {
         let before = self.rows();
 
@@ -261,6 +273,7 @@ impl Snapshot {
             (true, Phase::Held) => Mutation::Renewed(text),
             (true, _) => Mutation::Rewritten(text),
             (false, Phase::Held) if row.grant.token == UNKNOWN => Mutation::Granted(text),
+            // A lease that already has a token was granted before, and keeps its token and time.
             (false, Phase::Held) => Mutation::Restored(text, row.grant.token.0, row.granted_at),
             (false, _) => Mutation::New(text),
         };
@@ -319,9 +332,9 @@ impl Snapshot {
             .collect()
     }
 
-    /// Returns the changes that remove dead waiters: the `overtaken` ones whose cells are unchanged. A
-    /// live waiter would have renewed its cell. A dead one would swallow each wake-up until its cell
-    /// expires.
+    /// Returns the changes that remove the `overtaken` waiters, except those that have renewed their
+    /// cells since, and so are alive. Left in the queue, a dead waiter would get the wake-ups that
+    /// the next one needs, until its cell expires.
     pub(super) fn without_dead(&self, overtaken: &[WaiterAhead]) -> Vec<CellChange> {
         let mut changes = Vec::new();
         for waiter in overtaken {
@@ -336,6 +349,8 @@ impl Snapshot {
         changes
     }
 
+    /// Returns a change of the cell `name`, which applies only if the cell is still as in this
+    /// snapshot. The server then keeps the cell for `retention`, or forever if that is `None`.
     pub(super) fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> CellChange {
         CellChange {
             expected: self.cell(&name).map(|cell| cell.version),

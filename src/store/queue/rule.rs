@@ -97,9 +97,13 @@ impl Rivals {
         Verdict::Defer(pending.map(|rival| rival.deadline).min().unwrap_or(now) - now)
     }
 
-    /// Returns whether a rival has had a free slot ever since this look. Only those who are no
-    /// rivals any more are left in `self`. One who was ahead of it may have taken that slot, and
-    /// have finished already.
+    /// Returns whether a slot has been free for `rival` all the time from the previous look to the
+    /// current one, which found `vacancy`. Only then does its deadline keep running. A slot that is
+    /// free at both looks is no proof: a waiter ahead may have taken it and finished in between.
+    ///
+    /// `self` must be the previous look's state, *after* [`Self::decide`] has removed from `by_id`
+    /// everyone who is still a rival. This method takes all who remain there for waiters that have
+    /// left. Called before that removal, it would count those who still wait as having used a slot.
     fn had_its_chance(&self, rival: &Rival, waiter: &WaiterAhead, vacancy: &Vacancy) -> bool {
         let gone = self.by_id.iter().filter(|(_, it)| it.place < rival.place);
         let wanted = Vec::from_iter(gone.map(|(id, _)| id.demand().and_then(Demand::slot)));

@@ -58,7 +58,9 @@ impl KeyView {
         self.read_at = sent;
     }
 
-    /// Returns the server's remaining settling time, unless an operator has blocked the key.
+    /// Returns how much longer a restarted Redis is settling: it grants nothing until the leases
+    /// that it may have lost have expired. Returns `None` if it is not settling, or if an operator
+    /// has blocked the key.
     pub(crate) fn settling(&self) -> Option<Duration> {
         let block = self
             .holders
@@ -67,7 +69,8 @@ impl KeyView {
         block.is_settling().then_some(block.remaining)
     }
 
-    /// Only the first estimate counts, so a server that keeps restarting cannot hold us for ever.
+    /// Notes when a restarted server will grant again. Only the first estimate counts, so a server
+    /// that keeps restarting cannot make us wait for ever.
     pub(crate) fn expect_settled_at(&mut self, moment: Tick) {
         self.settled_at.get_or_insert(moment);
     }

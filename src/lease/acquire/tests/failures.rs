@@ -170,7 +170,7 @@ fn unknown_outcome_is_retried_and_cleaned_up() {
 }
 
 #[test]
-fn its_own_row_is_recognised() {
+fn a_row_of_an_own_earlier_attempt_does_not_count_as_busy() {
     let (mut machine, first) = begin(WaitLimit::None);
     let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
     let second = request(machine.answer(at(0), own, at(5)));
@@ -272,7 +272,7 @@ fn signal_ends_the_wait_and_releases_a_late_grant() {
 }
 
 #[test]
-fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
+fn a_batch_of_events_loses_no_call_and_cancels_no_answered_call() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     let batch = vec![
         AcquireEvent::Answer(at(0), busy(SECOND)),
@@ -312,7 +312,7 @@ fn refuse_until_the_end(mut machine: Acquisition, mut now: Tick) -> Tick {
 }
 
 #[test]
-fn a_waiter_outlasts_a_refused_login_for_a_minute_within_its_wait() {
+fn a_waiter_retries_a_refused_login_for_a_minute_within_its_wait() {
     for (limit, end) in [
         (WaitLimit::Forever, 61_000),
         (WaitLimit::For(20 * SECOND), 20_000),
@@ -329,7 +329,7 @@ fn a_waiter_outlasts_a_refused_login_for_a_minute_within_its_wait() {
 }
 
 #[test]
-fn a_run_that_may_have_been_granted_the_key_outlasts_a_refused_login() {
+fn a_run_that_may_have_been_granted_the_key_retries_a_refused_login() {
     let (mut machine, _) = begin(WaitLimit::None);
     let cut = Reply::Acquired(Err(StoreError::Unavailable("cut".into())));
     assert!(matches!(machine.answer(at(0), cut, at(0)), Step::Wait));

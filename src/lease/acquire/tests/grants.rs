@@ -5,7 +5,7 @@ use crate::lock::Now;
 use crate::lock::rules::Rows;
 
 #[test]
-fn a_free_key_is_granted_and_counts_from_the_request() {
+fn a_free_key_is_granted_and_the_lease_counts_from_the_request() {
     let (mut machine, request) = begin(WaitLimit::None);
     let Step::Granted(won) = machine.answer(at(3), granted(&request), at(900)) else {
         panic!("not won");
@@ -92,7 +92,7 @@ fn another_number_of_slots_is_refused_whether_busy_or_granted() {
 }
 
 #[test]
-fn a_block_beside_a_grant_is_busy_or_waited_for() {
+fn a_grant_on_a_blocked_key_ends_as_busy_or_leads_to_a_wait() {
     let rows = || vec![beside(State::Blocked, crate::lock::BLOCK_SLOT, 0)];
     let (mut machine, request) = begin(WaitLimit::None);
     let step = contested(&mut machine, &request, rows());

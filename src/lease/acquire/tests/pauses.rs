@@ -11,7 +11,7 @@ fn deadlock() -> StoreError {
     StoreError::Transient("1205".into())
 }
 
-/// Returns a scheduled start whose first check-in is in flight.
+/// Returns a scheduled job's acquisition whose first check-in is in flight.
 fn scheduled_start() -> Acquisition {
     let wanted = Wanted {
         scheduled_start: Some(ScheduledStart::new(Every::Interval(60 * SECOND), 0)),
@@ -53,7 +53,7 @@ fn a_success_ends_an_outage() {
 }
 
 #[test]
-fn a_scheduled_start_needs_a_turn_when_only_its_pause_has_ended() {
+fn a_scheduled_job_needs_a_turn_at_the_store_when_only_its_pause_has_ended() {
     let mut machine = scheduled_start();
     let timer = [AcquireEvent::Timer];
     let timeout = machine.wake_at().expect("a moment");
@@ -70,7 +70,7 @@ fn a_scheduled_start_needs_a_turn_when_only_its_pause_has_ended() {
 }
 
 #[test]
-fn other_starts_need_no_turn() {
+fn an_unscheduled_job_needs_no_turn_at_the_store() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     machine.answer(at(0), Reply::Acquired(Err(deadlock())), at(0));
     let end = machine.wake_at().expect("a moment");

@@ -12,7 +12,7 @@ fn without_a_wait_busy_is_final() {
 }
 
 #[test]
-fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
+fn a_waiter_sleeps_no_longer_than_the_lease_or_its_wait_limit() {
     for (wait_limit, left, expected) in [
         (WaitLimit::Forever, 9, 9),
         (WaitLimit::Forever, 900, 60),
@@ -117,7 +117,7 @@ fn the_first_waiter_polls_often_and_the_last_rarely() {
 }
 
 #[test]
-fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
+fn a_woken_waiter_far_back_in_the_queue_asks_for_its_place_at_once() {
     // The second one would pause until its final poll.
     for wait_limit in [WaitLimit::Forever, WaitLimit::For(10 * SECOND)] {
         let (mut machine, _) = begin(wait_limit);
@@ -132,7 +132,7 @@ fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
 }
 
 #[test]
-fn a_row_that_just_went_is_tried_again_at_once() {
+fn a_key_whose_holder_has_just_left_is_tried_again_at_once() {
     let (mut machine, first) = begin(WaitLimit::None);
     let second = request(machine.answer(at(0), busy(Duration::ZERO), at(5)));
     assert_ne!(first.owner, second.owner, "an owner id is for one attempt");
@@ -140,7 +140,7 @@ fn a_row_that_just_went_is_tried_again_at_once() {
 }
 
 #[test]
-fn holders_who_are_never_seen_do_not_make_it_spin() {
+fn refusals_without_a_visible_holder_cause_no_busy_loop() {
     let (mut machine, _) = begin(WaitLimit::None);
     let mut now = at(0);
     let mut attempts = 1;
