@@ -51,15 +51,15 @@ impl ScheduleState {
             (start.due_at.taken_as_store_time(), start.is_on_time())
         };
 
-        if let Some(mut maintenance) = self.coverage.maintenance()
-            && maintenance.from >= due_at + MINUTE
-            && maintenance.from <= start.started.taken_as_store_time()
-            && holders.iter().any(Holder::is_maintenance)
-            && is_first_start
-            && is_on_time
-            && !start.trigger.is_manual()
-            && self.job.failed_at() < Some(due_at)
-        {
+        let Some(mut maintenance) = self.coverage.maintenance() else {
+            return;
+        };
+        let began_after_due_time = maintenance.from >= due_at + MINUTE;
+        let blocks_this_start = maintenance.from <= start.started.taken_as_store_time()
+            && holders.iter().any(Holder::is_maintenance);
+        let is_regular_start = is_first_start && is_on_time && !start.trigger.is_manual();
+        let has_failed_since_due = self.job.failed_at() >= Some(due_at);
+        if began_after_due_time && blocks_this_start && is_regular_start && !has_failed_since_due {
             maintenance.from = due_at;
             self.coverage.set_maintenance(Some(maintenance));
         }

@@ -47,7 +47,8 @@ impl Suspicion {
         // examples change with each invocation, so it may have been printed with different ids.
         let is_clearer = !self.is_printed() && self.has_one_id() && !have_one_id(jobs);
         let has_settled = due_time.since(self.first) > SETTLING;
-        is_clearer || (has_settled && count > self.count)
+        let has_more_commands = count > self.count;
+        is_clearer || (has_settled && has_more_commands)
     }
 }
 
@@ -102,7 +103,8 @@ impl Observer<'_> {
             && variants
                 .suspicion()
                 .is_some_and(|known| !known.has_one_id());
-        if count >= 2 && !(have_one_id(&jobs) && has_clearer) {
+        let is_weaker_evidence = have_one_id(&jobs) && has_clearer;
+        if count >= 2 && !is_weaker_evidence {
             variants.drop_suspicion_if(|known| known.is_outgrown_by(&jobs, count, due_time));
             variants.suspect(jobs, count, due_time);
         }
